@@ -267,6 +267,27 @@ func TestG14_BackendsPassARefusedEditOfTheTemplate(t *testing.T) {
 	}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
 }
 
+// An agent has no record of renewals after an upgrade, either.
+func TestBackendStaysBehindAStoppedChangeWhenTheRenewalsAreLost(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.stopBadSite()
+		w.backends.ttl = noisyTTL
+		w.register("backend1", "good")
+		w.renewFor(2 * noisyTTL)
+		before := w.timesRun()
+		for _, h := range w.started() {
+			h.stop()
+			w.must(os.Remove(filepath.Join(h.top, "data", "renewals.jsonl")))
+			h.start()
+		}
+		w.renewFor(noisyTTL)
+		if after := w.timesRun(); after != before {
+			w.t.Errorf("commands ran %d times, and %d times before: %s", after, before, w.hosts[0])
+		}
+	}, hostKind{template: true, rollback: true}, hostKind{template: true, rollback: true, service: true})
+}
+
 func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {

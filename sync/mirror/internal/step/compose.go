@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -107,6 +108,7 @@ type onTop struct {
 	moved   bool         // there was another one
 	back    bool         // one of them undoes a rollout, and does not lead to the present value
 	rest    []difference // the steps that wait
+	heirs   Values       // those of them to a version with a TTL, from one that has expired or is not known
 }
 
 // onTopOf returns what applies on top of the values had.
@@ -148,12 +150,15 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 		if over && causes[path] == Cause(plan.Gone) { // the history has dropped it
 			causes[path] = Expired
 		}
+		if causes[path] == Expired && l.Expires.IsZero() && !now[path].IsZero() { // the agent is of a release that recognises no renewals
+			causes[path] = Renewed
+		}
 	}
 	if err := s.noteRollouts(ctx, causes); err != nil {
 		return top, err
 	}
 	before := s.beforeRollouts(func(path string) Cause { return causes[path] })
-	top = onTop{values: maps.Clone(had), back: len(before) > 0}
+	top = onTop{values: maps.Clone(had), back: len(before) > 0, heirs: Values{}}
 	for path, was := range differs {
 		why, next := causes[path], now[path]
 		earlier, undone := before[path]
@@ -177,7 +182,14 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 			})
 		}
 	}
-	return top, s.findTTLs(ctx, top.rest)
+	err = s.findTTLs(ctx, top.rest)
+	for _, d := range top.rest {
+		replaces := d.expires && !d.Had.IsZero() && !d.Version.IsZero()
+		if replaces && !lifetimes[d.Path].Expires.After(time.Now()) {
+			top.heirs[d.Path] = d.Version
+		}
+	}
+	return top, err
 }
 
 // findTTLs notes which of the next values of a composed file have a TTL.
@@ -195,14 +207,35 @@ func (s *Stepper) findTTLs(ctx context.Context, all []difference) error {
 	return err
 }
 
+// onTopOfFile is onTopOf for the file of an item. After an upgrade, or the loss of its record of renewals, an agent cannot say that a
+// value renews one whose bytes are gone. If such heirs give the very text of the file, it is made of them. Otherwise every backend would
+// leave its list until it has had a turn.
+func (s *Stepper) onTopOfFile(ctx context.Context, i *plan.Item) (onTop, error) {
+	values := ParseValues(i.Base.MadeOf)
+	top, err := s.onTopOf(ctx, values)
+	if err != nil || len(top.heirs) == 0 {
+		return top, err
+	}
+	maps.Copy(values, top.heirs)
+	f, ok, err := s.o.Composer.Compose(ctx, values)
+	if err != nil || !ok || f.Version != i.Base.Version {
+		return top, err
+	}
+	i.Base.MadeOf = f.MadeOf
+	if err := s.o.Journal.Append(journal.Record{Base: []journal.File{journal.NewFile(i.Path, "", i.Base)}}); err != nil {
+		return top, err
+	}
+	return s.onTopOf(ctx, values)
+}
+
 // divideComposed finds the step on top of the last good state for a composed file whose change may not go live. Commands can refuse
 // that step: a list from which all values have expired may do more harm than one that is out of date.
 func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	if len(all.change) == 0 || all.change[0].Base.MadeOf == "" {
 		return nil
 	}
+	top, err := s.onTopOfFile(ctx, &all.change[0])
 	i := all.change[0]
-	top, err := s.onTopOf(ctx, ParseValues(i.Base.MadeOf))
 	all.top, all.moves = top.values, all.moves || top.moved
 	if len(top.rest) > 0 { // else the text has changed for another reason, such as a file that the template reads
 		all.differences = top.rest
