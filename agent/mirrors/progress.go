@@ -124,7 +124,7 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	}
 	const outOfDate = "its file is not up to date; syncagent status there says why"
 	switch {
-	case behind && one.template.AwaitsRepair(path):
+	case behind && one.template.AwaitsRepair(path, v):
 		s.Fault = outOfDate
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""

@@ -1,70 +1,98 @@
 package template
 
 import (
-	"cmp"
 	"context"
-	"maps"
+	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
-// An edit after which a template cannot be rendered is stopped like one that a check refuses. Backends still come and go: the text is
-// made of the template before the edit, the present values with a TTL, and the other values of the last text. These wait, for they may
-// belong to the edit. The file carries the error of the edit as mirror.File.Fault.
+// A change after which a template cannot be rendered is stopped like one that a check refuses, be it an edit of the template or a typo in
+// a value. Backends still come and go: the text is made of the template of the last text, the present values with a TTL, and the other
+// values of the last text. These wait, for they may be the fault or belong to it. The file carries the error as mirror.File.Fault.
 
-// AwaitsRepair reports whether the present value of a path stays out of the text until an edit of the template is repaired.
-func (s *Source) AwaitsRepair(path string) bool {
+// AwaitsRepair reports whether a version of a path, or a later one, stays out of the text until the template can be rendered again. A
+// version that no rendering has met yet does not: it may be that repair.
+func (s *Source) AwaitsRepair(path string, v record.Version) bool {
 	last := s.latest()
-	_, held := last.held[path]
-	_, inText := last.Used.Version(path)
-	_, read := last.version(path)
-	return held || (read && !inText)
+	if last.failed == nil {
+		return false
+	}
+	met, held := last.held[path]
+	if _, inText := last.Used.Version(path); !inText {
+		met, held = last.failed.Used.Version(path)
+	}
+	return held && met.Compare(v) >= 0
 }
 
-// beforeEdit returns a rendering in place of one that an edit has made fail. It returns that one if there was no edit, or no text can be made.
-func (s *Source) beforeEdit(ctx context.Context, store Reader, candidates []listedValue, failed *rendering) *rendering {
+// beforeFailure returns a rendering in place of one that has failed. It returns that one if no text can be made of the last one.
+func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []listedValue, failed *rendering) *rendering {
 	history, hasHistory := s.store.(archive)
-	if !hasHistory || s.o.Once {
+	had, good := s.remembered(), s.editions.newest()
+	_, hasEdition := good.Files[s.o.From]
+	if !hasHistory || s.o.Once || !(hasEdition || s.o.Stored) {
 		return failed
 	}
-	had, good := s.remembered(), s.editions.newest()
 	earlier := earlierReader{ctx: ctx, store: history, values: mirror.Values{}}
-	is, was := failed.Used.versions[s.o.From], had[s.o.From]
-	switch {
-	case !s.o.Stored && !good.agreesWith(failed.Used.sources):
+	held, waits := mirror.Values{}, map[record.ID]bool{}
+	if s.o.Stored {
+		waits[failed.Used.versions[s.o.From].Write] = true // even with a TTL
+	} else {
 		earlier.templates = good.Files
-	case s.o.Stored && !is.IsZero() && !was.IsZero() && is != was:
-		earlier.values[s.o.From] = was
-	default:
-		return failed
 	}
 	for { // each round holds more values
-		next := &rendering{edit: failed, edition: good.version(), held: earlier.values}
+		next := &rendering{failed: failed, edition: good.version(), held: held}
 		earlier.keepingReader = newKeepingReader(store, candidates)
 		next.Result, next.err = s.from(ctx, earlier)
 		next.listed, next.added = earlier.result()
-		waiting, err := s.waitingValues(ctx, had, &next.Used, is.Write, earlier.values)
-		switch {
-		case err != nil, len(waiting) == 0 && next.err != nil:
+		steps, err := s.stepsFrom(ctx, had, &next.Used, held)
+		if err != nil {
 			return failed
-		case len(waiting) == 0:
+		}
+		for _, st := range steps {
+			waits[st.by.Write] = waits[st.by.Write] || st.lasts
+		}
+		steps = slices.DeleteFunc(steps, func(st valueStep) bool { return !waits[st.by.Write] })
+		switch {
+		case len(steps) == 0 && next.err != nil:
+			return failed
+		case len(steps) == 0:
 			return next
 		}
-		maps.Copy(earlier.values, waiting)
+		for _, st := range steps {
+			earlier.values[st.path], held[st.path] = st.from, st.by
+		}
 	}
 }
 
-// waitingValues returns the versions of had that a rendering has to use, apart from those that are held already. A write
-// waits as a whole if it puts or deletes a value without a TTL, or is the edit of a stored template.
-func (s *Source) waitingValues(ctx context.Context, had map[string]record.Version, used *Used, edit record.ID, held mirror.Values) (mirror.Values, error) {
+// valueStep leads from a value of the last text to the present one.
+type valueStep struct {
+	path  string
+	from  record.Version // zero: there was no value, or it has expired
+	by    record.Version // the present version, or the delete
+	lasts bool           // it puts or deletes a value without a TTL, so its whole write waits
+}
+
+// stepsFrom returns the steps from had to what a rendering has used, if they may wait and are not held already. What the last text has
+// not read, such as the settings of a new backend, has not changed.
+func (s *Source) stepsFrom(ctx context.Context, had mirror.Values, used *Used, held mirror.Values) (steps []valueStep, err error) {
 	before, now := mirror.Values{}, mirror.Values{}
 	for path, v := range changesOf(had, used.versions) {
+		was, read := had.Get(path)
+		_, reads := used.Version(path)
 		_, isHeld := held[path]
-		if _, uses := used.Version(path); uses && !isHeld {
-			before[path], now[path] = had[path], v
+		if read && reads && was != v && !isHeld {
+			before[path], now[path] = was, v
 		}
+	}
+	if len(now) == 0 {
+		return nil, nil
+	}
+	causes, err := s.store.Absences(ctx, before)
+	if err != nil {
+		return nil, err
 	}
 	ended, err := s.Lifetimes(ctx, before.Shown())
 	if err != nil {
@@ -74,27 +102,24 @@ func (s *Source) waitingValues(ctx context.Context, had map[string]record.Versio
 	if err != nil {
 		return nil, err
 	}
-	writeOf, waits := map[string]record.ID{}, map[record.ID]bool{edit: true}
 	for path, v := range now {
-		by, expires := cmp.Or(v, ended[path].Deleted), begun[path].Expires
-		if by.IsZero() { // it has expired or was revoked, and must not stay
-			continue
-		}
+		was, until := before[path], ended[path].Expires
+		st := valueStep{path: path, from: was, by: v, lasts: begun[path].Expires.IsZero()}
 		if v.IsZero() {
-			expires = ended[path].Expires
+			st.by, st.lasts = ended[path].Deleted, until.IsZero()
 		}
-		writeOf[path], waits[by.Write] = by.Write, waits[by.Write] || expires.IsZero()
-	}
-	waiting := mirror.Values{}
-	for path, write := range writeOf {
-		until := ended[path].Expires
-		switch {
-		case !waits[write]:
-		case until.IsZero(), until.After(time.Now()):
-			waiting[path] = had[path]
-		default:
-			waiting[path] = record.Version{}
+		if !until.IsZero() && !until.After(time.Now()) {
+			st.from = record.Version{}
+		}
+		if !st.by.IsZero() && mayWait(causes[path], was, v) { // without a write it has expired, and must not stay
+			steps = append(steps, st)
 		}
 	}
-	return waiting, nil
+	return steps, nil
+}
+
+// mayWait reports whether the step between two versions may be held. As behind a refused change, rollouts and revocations are not.
+func mayWait(why mirror.Absence, was, is record.Version) bool {
+	undone := (why == mirror.Revoked || why == mirror.TakenBack) && (was.IsZero() || is.Compare(was) < 0)
+	return why != mirror.Rollout && !undone
 }

@@ -36,55 +36,152 @@ func (s *fakeStore) leaseWith(path, text string, pairs ...string) {
 	s.now[path], s.past[pathVersion{path, v.Version}] = v, v
 }
 
-func TestBackendsComeAndGoBehindAnEditThatCannotBeRendered(t *testing.T) {
+// restarted is a template whose Source is made anew for each text.
+type restarted struct {
+	t     *testing.T
+	store historyStore
+	o     Options
+}
+
+func newRestarted(t *testing.T, stored bool) restarted {
+	dir := t.TempDir()
+	o := Options{From: filepath.Join(dir, "template"), Stored: stored, Path: source(t, "in place"), Memory: filepath.Join(dir, "used")}
+	return restarted{t, historyStore{newFakeStore()}, o}
+}
+
+func (r restarted) edit(text string) {
+	if r.o.Stored {
+		r.store.write(r.o.From, text)
+	} else if err := os.WriteFile(r.o.From, []byte(text), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r restarted) want(text, fault string) {
+	r.t.Helper()
+	s := NewSource(r.store, r.o)
+	_, err := s.Render(r.t.Context())
+	last := s.latest()
+	reported := strings.Contains(last.file.Fault, fault) && (err == nil) == (fault == "") && (err == nil) == (last.file.Fault == "")
+	if string(last.Text) != text || last.err != nil || !reported {
+		r.t.Fatalf("got %q, %v, the fault %q and %v; want %q and %q", last.Text, last.err, last.file.Fault, err, text, fault)
+	}
+}
+
+func TestBackendsComeAndGoBehindAChangeThatCannotBeRendered(t *testing.T) {
 	t.Parallel()
+	const number = `{{ $n := key "number" | parseInt }}`
+	edit := func(text string) func(restarted) { return func(r restarted) { r.edit(text) } }
+	put := func(text string) func(restarted) { return func(r restarted) { r.store.write("/number", text) } }
 	for _, c := range []struct {
-		name, edit, fault string
+		name, head, fault string
+		breaks            func(restarted)
 		stored            bool
 	}{
-		{name: "syntax", edit: "{{ range }", fault: "unexpected"},
-		{name: "missing value", edit: `{{ key "nowhere" }}`, fault: "no value at /nowhere"},
-		{name: "emptied", fault: "is empty"},
-		{name: "stored", edit: "{{ range }", fault: "unexpected", stored: true},
+		{name: "syntax", breaks: edit("{{ range }"), fault: "unexpected"},
+		{name: "missing value", breaks: edit(`{{ key "nowhere" }}`), fault: "no value at /nowhere"},
+		{name: "emptied", breaks: edit(""), fault: "is empty"},
+		{name: "stored", breaks: edit("{{ range }"), fault: "unexpected", stored: true},
+		{name: "typo in a value", head: number, breaks: put("1O"), fault: "parseInt"},
+		{name: "typo in a value of a stored one", head: number, breaks: put("1O"), fault: "parseInt", stored: true},
+		{name: "deleted value", head: number, breaks: put(""), fault: "no value at /number"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			store, dir := historyStore{newFakeStore()}, t.TempDir()
-			o := Options{From: filepath.Join(dir, "template"), Stored: c.stored, Path: source(t, "in place"), Memory: filepath.Join(dir, "used")}
-			edit := func(text string) {
-				if c.stored {
-					store.write(o.From, text)
-				} else if err := os.WriteFile(o.From, []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			want := func(text, fault string) {
-				t.Helper()
-				s := NewSource(store, o) // after a restart
-				_, err := s.Render(t.Context())
-				r := s.latest()
-				reported := strings.Contains(r.file.Fault, fault) && (err == nil) == (fault == "") && (err == nil) == (r.file.Fault == "")
-				if string(r.Text) != text || r.err != nil || !reported {
-					t.Fatalf("got %q, %v, the fault %q and %v; want %q and %q", r.Text, r.err, r.file.Fault, err, text, fault)
-				}
-			}
-			edit(backends)
-			store.write("/max", "2", "/web/fixed", "F")
-			store.leaseWith("/web/a", "A")
-			store.leaseWith("/web/b", "B")
-			want("[2: a=A b=B fixed=F]", "")
-			edit(c.edit)
-			want("[2: a=A b=B fixed=F]", c.fault)
-			store.leaseWith("/web/c", "C")
-			store.write("/web/a", "")
-			want("[2: b=B c=C fixed=F]", c.fault)
-			store.leaseWith("/web/d", "D", "/max", "3", "/web/b", "")
-			store.write("/web/fixed", "")
-			want("[2: b=B c=C fixed=F]", c.fault)
-			delete(store.now, "/web/c") // it expires
-			want("[2: b=B fixed=F]", c.fault)
-			edit(backends + "!")
-			want("[3: d=D]!", "")
+			r := newRestarted(t, c.stored)
+			r.edit(c.head + backends)
+			r.store.write("/max", "2", "/web/fixed", "F", "/number", "10")
+			r.store.leaseWith("/web/a", "A")
+			r.store.leaseWith("/web/b", "B")
+			r.want("[2: a=A b=B fixed=F]", "")
+			c.breaks(r)
+			r.want("[2: a=A b=B fixed=F]", c.fault)
+			r.store.leaseWith("/web/c", "C")
+			r.store.write("/web/a", "")
+			r.want("[2: b=B c=C fixed=F]", c.fault)
+			r.store.leaseWith("/web/d", "D", "/max", "3", "/web/b", "")
+			r.store.write("/web/fixed", "")
+			r.store.write("/web/new", "N")
+			r.want("[2: b=B c=C fixed=F]", c.fault)
+			delete(r.store.now, "/web/c") // it expires
+			r.want("[2: b=B fixed=F]", c.fault)
+			r.edit(backends + "!")
+			r.want("[3: d=D new=N]!", "")
 		})
+	}
+}
+
+func TestBackendsComeBehindADeletedInclude(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.o.Template.Functions = Confd
+	part := filepath.Join(filepath.Dir(r.o.From), "part")
+	if err := os.WriteFile(part, []byte("servers"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.edit(`{{ include "part" }} {{ ls "/web" }}`)
+	r.store.leaseWith("/web/a", "A")
+	r.want("servers [a]", "")
+	if err := os.Remove(part); err != nil {
+		t.Fatal(err)
+	}
+	r.store.leaseWith("/web/b", "B")
+	r.want("servers [a b]", "no such file")
+}
+
+func TestNewBackendBehindABrokenEditHasItsSettings(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }}{{ .Key }}={{ keyOrDefault (print "state/" .Key) "up" }} {{ end }}`)
+	r.store.write("/state/b", "drain")
+	r.store.leaseWith("/web/a", "A")
+	r.want("a=up ", "")
+	r.edit("{{ range }")
+	r.store.leaseWith("/web/b", "B")
+	r.store.write("/state/a", "drain") // the last text has read that path, so it waits
+	r.want("a=up b=drain ", "unexpected")
+}
+
+func TestRolloutsAndRevocationsPassABrokenEdit(t *testing.T) {
+	t.Parallel()
+	for _, why := range []mirror.Absence{mirror.Revoked, mirror.TakenBack, mirror.Rollout} {
+		r := newRestarted(t, false)
+		r.edit(backends)
+		r.store.write("/max", "2")
+		before := r.store.now["/max"]
+		r.store.write("/max", "3")
+		r.want("[3:]", "")
+		r.edit("{{ range }")
+		r.store.now["/max"], r.store.absences = before, map[string]mirror.Absence{"/max": why}
+		r.want("[2:]", "unexpected")
+	}
+}
+
+func TestRepairDoesNotFailBeforeItIsRendered(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ key "number" | parseInt }}`)
+	r.store.write("/number", "10")
+	r.want("10", "")
+	r.store.write("/number", "1O")
+	s, typo := NewSource(r.store, r.o), r.store.now["/number"].Version
+	_, err := s.Render(t.Context())
+	r.store.write("/number", "11")
+	if err == nil || !s.AwaitsRepair("/number", typo) || s.AwaitsRepair("/number", r.store.now["/number"].Version) {
+		t.Errorf("after %v, want that only the typo awaits a repair", err)
+	}
+}
+
+// Values that no text has read are not held as absent: that would make an empty list of the first text of a prefix.
+func TestFailureWithOtherValuesGivesNoText(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`[{{ range ls "web" }}{{ parseInt .Value }}{{ end }}]`)
+	r.store.write("/web/a", "1", "/other/web/a", "typo")
+	r.want("[1]", "")
+	r.o.Template.Prefix = "/other"
+	s := NewSource(r.store, r.o)
+	if _, err := s.Render(t.Context()); err == nil || s.latest().err == nil {
+		t.Errorf("got %q and %v", s.latest().Text, err)
 	}
 }

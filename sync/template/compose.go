@@ -81,7 +81,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	if err != nil {
 		return f, false, fmt.Errorf("render %s: %w", s.o.From, err)
 	}
-	if next.err != nil && s.latest().edit != nil { // what it has read says nothing about the values of the text that is shown
+	if next.err != nil && s.latest().failed != nil { // what it has read says nothing about the values of the text that is shown
 		return f, false, nil
 	}
 	if edition.IsZero() {

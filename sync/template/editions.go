@@ -152,7 +152,7 @@ func (s *Source) editionOf(r *rendering) record.Version {
 	switch {
 	case r.err != nil, needless:
 		return record.Version{}
-	case r.edit != nil:
+	case r.failed != nil:
 		return r.edition
 	}
 	v, err := s.editions.note(r.Used.sources)

@@ -38,7 +38,7 @@ const maxWriting = 20 * time.Second
 
 // awaitsWriter reports whether a program was writing one of the used files.
 func (r *rendering) awaitsWriter() bool {
-	present := cmp.Or(r.edit, r)
+	present := cmp.Or(r.failed, r)
 	return present.Used.unfinished != "" || present.Used.unsettled
 }
 

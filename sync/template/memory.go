@@ -23,27 +23,29 @@ import (
 // A list that lacks a value reads like one from which it was deleted. So a Source remembers the versions that the last text was
 // made of, also over restarts, and holds the file while the store may only be behind, or may not be read any more.
 //
-// The file of Options.Memory is a series of JSON objects from path to version. The first has all values, and each later one the changes
-// of a rendering, with an empty version for a value that is gone. So a change costs one short append and one sync, however long the list.
+// The file of Options.Memory is a series of JSON objects with the keys of mirror.Values. The first has all of them, and each later one the
+// changes of a rendering, with an empty version for a key that is gone. So a change costs one short append and one sync, however long the list.
 
 const (
 	maxMemory = 256 << 20 // bytes of the file: twice maxValues paths with their versions
 	// minAppended is how many changes may follow the first object, or as many as that has values. Then the file is written anew.
 	minAppended = 100
+	// noValue stands for the zero version: the text depends on a path that had no value, or on a list. Earlier releases skip it.
+	noValue = "none"
 )
 
 // memory is what a text was made of, and the state of its file.
 type memory struct {
-	versions map[string]record.Version // never changed; a zero version is no value; nil: the file was not read yet
-	unsaved  bool                      // the file has other versions
-	room     int                       // changes that may be appended; 0 after a start, since a crash may have torn the end
+	versions mirror.Values // never changed; nil: the file was not read yet
+	unsaved  bool          // the file has other versions
+	room     int           // changes that may be appended; 0 after a start, since a crash may have torn the end
 }
 
 // errHeld is wrapped when a text would lack a value that nobody deleted.
 var errHeld = errors.New("the file stays as it is")
 
 // remembered returns the versions in the last text. Nobody may change the map.
-func (s *Source) remembered() map[string]record.Version {
+func (s *Source) remembered() mirror.Values {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.memory.versions == nil {
@@ -55,11 +57,11 @@ func (s *Source) remembered() map[string]record.Version {
 // checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
 // remembers those that this one has.
 func (s *Source) checkMissing(ctx context.Context, used *Used) error {
-	none := len(s.remembered()) == 0
+	none, values := !hasVersion(s.remembered()), used.values()
 	s.mu.Lock()
 	first := none && !s.accepted
 	if s.accepted {
-		s.memory, s.accepted = memory{versions: map[string]record.Version{}, unsaved: true}, false
+		s.memory, s.accepted = memory{versions: mirror.Values{}, unsaved: true}, false
 	}
 	m := s.memory
 	s.mu.Unlock()
@@ -68,7 +70,7 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 			return err
 		}
 	}
-	changes, ask := changesOf(m.versions, used.versions), map[string]record.Version{}
+	changes, ask := changesOf(m.versions, values), map[string]record.Version{}
 	for path := range changes {
 		if now, uses := used.Version(path); uses && m.versions[path].Compare(now) > 0 {
 			ask[path] = m.versions[path]
@@ -77,7 +79,7 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	if err := s.checkAbsences(ctx, ask); err != nil {
 		return err
 	}
-	m.versions = used.versions
+	m.versions = values
 	if err := m.save(s.o.Memory, changes); err != nil { // the versions in the old file are nearly as good
 		s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
 	}
@@ -85,6 +87,15 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	defer s.mu.Unlock()
 	s.memory = m
 	return nil
+}
+
+func hasVersion(values mirror.Values) bool {
+	for _, v := range values {
+		if !v.IsZero() {
+			return true
+		}
+	}
+	return false
 }
 
 // checkArrived returns an error that wraps errHeld if the first text would replace a file with content, and takes a value that is on its
@@ -158,15 +169,15 @@ func changesOf(before, now map[string]record.Version) map[string]record.Version 
 		if there {
 			both++
 		}
-		if old != v {
+		if !there || old != v {
 			changes[path] = v
 		}
 	}
 	if both == len(before) {
 		return changes
 	}
-	for path, old := range before {
-		if _, there := now[path]; !there && !old.IsZero() {
+	for path := range before {
+		if _, there := now[path]; !there {
 			changes[path] = record.Version{}
 		}
 	}
@@ -212,7 +223,7 @@ func (m *memory) save(file string, changes map[string]record.Version) error {
 	if file == "" || len(changes) == 0 && !m.unsaved {
 		return nil
 	}
-	if !m.unsaved && len(changes) <= m.room && rememberChanges(file, changes) == nil { // else the whole file repairs it, or fails too
+	if !m.unsaved && len(changes) <= m.room && rememberChanges(file, objectOf(changes, m.versions)) == nil { // else the whole file repairs it, or fails too
 		m.room -= len(changes)
 		return nil
 	}
@@ -222,8 +233,8 @@ func (m *memory) save(file string, changes map[string]record.Version) error {
 }
 
 // remembered reads the file up to its first flaw. What cannot be read is forgotten: it matters only if the store was lost, too.
-func remembered(file string) map[string]record.Version {
-	versions := map[string]record.Version{}
+func remembered(file string) mirror.Values {
+	versions := mirror.Values{}
 	f, err := readFile(file, maxMemory)
 	if err != nil {
 		return versions
@@ -235,7 +246,7 @@ func remembered(file string) map[string]record.Version {
 		}
 		for path, text := range texts {
 			delete(versions, path)
-			if v, _, err := record.ParseVersion(text); err == nil {
+			if v, _, err := record.ParseVersion(text); err == nil || text == noValue {
 				versions[path] = v
 			}
 		}
@@ -245,14 +256,17 @@ func remembered(file string) map[string]record.Version {
 // quoteInJSON escapes a path, which is valid UTF-8 without control characters.
 var quoteInJSON = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// objectOf returns one object of the file, without the sorting and copying of json.Marshal.
-func objectOf(versions map[string]record.Version) []byte {
+// objectOf returns the object of the file that has these keys, without the sorting and copying of json.Marshal.
+func objectOf(keys, versions mirror.Values) []byte {
 	const usualLine = 128 // bytes
-	b := append(make([]byte, 0, usualLine*len(versions)), '{')
-	for path, v := range versions {
-		text := ""
-		if !v.IsZero() {
+	b := append(make([]byte, 0, usualLine*len(keys)), '{')
+	for path := range keys {
+		var text string
+		switch v, there := versions[path]; {
+		case !v.IsZero():
 			text = v.String()
+		case there:
+			text = noValue
 		}
 		for _, part := range [...]string{`"`, quoteInJSON.Replace(path), `":"`, text, `",`} {
 			b = append(b, part...)
@@ -263,7 +277,7 @@ func objectOf(versions map[string]record.Version) []byte {
 
 // remember writes the file anew.
 func remember(file string, versions map[string]record.Version) error {
-	return writePrivate(file, objectOf(versions))
+	return writePrivate(file, objectOf(versions, versions))
 }
 
 // writePrivate replaces a file, which only this user may read.
@@ -279,7 +293,7 @@ func writePrivate(file string, text []byte) error {
 }
 
 // rememberChanges appends to the file. The directory needs no sync: remember has made the name durable.
-func rememberChanges(file string, changes map[string]record.Version) error {
+func rememberChanges(file string, object []byte) error {
 	dir, err := safepath.OpenRoot(filepath.Dir(file))
 	if err != nil {
 		return err
@@ -289,6 +303,6 @@ func rememberChanges(file string, changes map[string]record.Version) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(objectOf(changes))
+	_, err = f.Write(object)
 	return errors.Join(err, f.Sync(), f.Close())
 }

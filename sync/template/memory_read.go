@@ -15,9 +15,8 @@ func RememberedIn(dir string) map[string]record.Version {
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
 		if filepath.Ext(f.Name()) == ".used" {
-			maps.Copy(versions, remembered(filepath.Join(dir, f.Name())))
+			maps.Copy(versions, remembered(filepath.Join(dir, f.Name())).Shown())
 		}
 	}
-	maps.DeleteFunc(versions, func(_ string, v record.Version) bool { return v.IsZero() })
 	return versions
 }

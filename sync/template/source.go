@@ -113,24 +113,24 @@ type rendering struct {
 	added  []listedValue // those of them that have expired
 
 	// See broken.go.
-	edit    *rendering     // of the present template, which has failed; nil: this one is of the present template
-	edition record.Version // with edit: that of this text
-	held    mirror.Values  // with edit: the earlier versions in this text
+	failed  *rendering     // of the present template and values; nil: this one is of those
+	edition record.Version // with failed: that of this text
+	held    mirror.Values  // with failed: the present versions and deletes that this text lacks
 }
 
-// failure returns why the present template gives no text.
+// failure returns why the present template and values give no text.
 func (r *rendering) failure() error {
-	if r.edit != nil {
-		return r.edit.err
+	if r.failed != nil {
+		return r.failed.err
 	}
 	return r.err
 }
 
-// version is Used.Version. A path that only a failed edit reads counts, too, and the text has no version of it.
+// version is Used.Version. A path that only the failed rendering reads counts, too, and the text has no version of it.
 func (r *rendering) version(path string) (v record.Version, uses bool) {
 	v, uses = r.Used.Version(path)
-	if !uses && r.edit != nil {
-		_, uses = r.edit.Used.Version(path)
+	if !uses && r.failed != nil {
+		_, uses = r.failed.Used.Version(path)
 	}
 	return v, uses
 }
@@ -149,7 +149,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 			next.err = s.checkEmptied(next)
 		}
 		if next.err != nil {
-			next = s.beforeEdit(limited, r, candidates, next)
+			next = s.beforeFailure(limited, r, candidates, next)
 		}
 		return ctx.Err()
 	})
@@ -175,8 +175,8 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		return nil, err
 	}
 	next.paths, next.latest = next.Used.paths(), next.Used.latest()
-	if next.edit != nil {
-		next.paths = outermost(append(next.paths, next.edit.Used.paths()...))
+	if next.failed != nil {
+		next.paths = outermost(append(next.paths, next.failed.Used.paths()...))
 	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
@@ -245,8 +245,8 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 // runs no command.
 func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 	f := mirror.File{Path: s.o.Path, Size: int64(len(r.Text)), Mode: s.o.Mode}
-	if r.edit != nil {
-		f.Fault = r.edit.err.Error()
+	if r.failed != nil {
+		f.Fault = r.failed.err.Error()
 	}
 	if s.tracks.Load() {
 		values := r.Used.values()
