@@ -250,7 +250,7 @@ var guards = []guard{
 	{"signature of services", `case !s.Admin.Verify(signedContext, network, s.hash(), s.signature):`, `case false:`,
 		"TestOnlyTheNewestSignedFileCounts", "changed"},
 	{"signer of services", `case !admins.Has(s.Admin):`, `case false:`, "TestOnlyTheNewestSignedFileCounts", "of_a_host"},
-	{"serial of services", `if counts && s.Serial <= newest.Serial && !s.Same(newest) {`, `if false {`, "TestOnlyTheNewestSignedFileCounts", "older"},
+	{"serial of services", `if counts && s.Serial <= newest.Serial && !s.Same(newest) {`, `if counts && false {`, "TestOnlyTheNewestSignedFileCounts", "older"},
 	{"policy that root has seen", `acl.Effective([]*acl.Signed{p, t.policy}) != p {`, `false {`, "TestGroupsComeFromSignedPolicies", "older"},
 	{"files that say whom root trusts", `if how := f.Exposed; how != "" {`, `if how := f.Exposed; false {`, "TestConfigurationOfOthersIsRefused", ""},
 	{"names of services", `if err := unit.CheckName("--service", name); err != nil {`, `if err := error(nil); err != nil {`,
