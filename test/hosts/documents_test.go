@@ -147,7 +147,7 @@ func (r *reader) console(block string) {
 	commands := prompt.FindAllStringSubmatch(block, -1)
 	for i, printed := range prompt.Split(block, -1)[1:] {
 		name, command := commands[i][1], commands[i][2]
-		for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+		for end := time.Now().Add(patience); ; time.Sleep(betweenLooks) {
 			out := r.run(name, command)
 			lacks := r.lacks(out, printed)
 			if lacks == "" {

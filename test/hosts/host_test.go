@@ -15,6 +15,9 @@ import (
 // other hosts, and not for seconds.
 const patience = 90 * time.Second
 
+// betweenLooks is the pause between two looks at a condition. Each look starts several programs.
+const betweenLooks = 500 * time.Millisecond
+
 // lan is everything outside the hosts: their network, a place for their files, and what else this process sees.
 var lan = sync.OnceValue(func() error {
 	return inLab(`mount --make-rprivate /
@@ -81,8 +84,9 @@ func start(t *testing.T, count int) map[string]*host {
 
 // install makes the files of a host, boots it, and installs the package there.
 func (h *host) install() error {
-	err := inLab(`mkdir -p "$1/upper/etc/systemd/network" "$1/work" "$1/root"
+	err := inLab(`mkdir -p "$1/upper/etc/systemd/network" "$1/upper/var" "$1/work" "$1/root"
 cd "$1/upper/etc"
+touch .updated ../var/.updated # or systemd rebuilds its caches at the boot
 echo "$2" >hostname
 { echo 127.0.0.1 localhost; for i in 1 2 3 4 5 6 7 8 9; do echo "10.77.0.$i web$i"; done; } >hosts
 echo nameserver 10.77.0.53 >resolv.conf # which does not answer
@@ -120,7 +124,7 @@ exec systemd-nspawn --quiet --register=no --keep-unit --machine="$1" --directory
 	if err := h.nspawn.Start(); err != nil {
 		return err
 	}
-	for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(betweenLooks) {
 		child, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", h.nspawn.Process.Pid))
 		h.init = strings.TrimSpace(string(child))
 		if h.init == "" {
@@ -170,7 +174,7 @@ func (h *host) must(script string) string {
 // soon waits until a script succeeds, and returns what it prints.
 func (h *host) soon(script string) string {
 	h.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(patience); ; time.Sleep(betweenLooks) {
 		out, err := h.run(script)
 		if err == nil {
 			return out

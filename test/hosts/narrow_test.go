@@ -122,7 +122,7 @@ func (n narrowNetwork) try(name, script string) error {
 
 // allPresent waits until all hosts have the same policy, and show all values that they may read.
 func (n narrowNetwork) allPresent() error {
-	for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(patience); ; time.Sleep(betweenLooks) {
 		err := n.compare()
 		if err == nil || time.Now().After(end) {
 			return err
