@@ -111,7 +111,7 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
 		if !s.Once && !tc.StrictExpiry {
-			source.Keep = one.keep
+			source.Keep = askAgent(one.ask)
 		}
 		o.File, one.target = filepath.Base(file), file
 		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, source)

@@ -143,8 +143,11 @@ func (s *silence) tick() {
 	maps.DeleteFunc(s.fetching, func(_ string, since time.Time) bool { return time.Since(since) > time.Minute })
 }
 
-// keep implements template.Options.Keep. Without an agent on this host, or with one of an earlier release, nothing stays.
-func (one *Mirror) keep(ctx context.Context, listed []template.Listed) (kept []template.Kept, err error) {
+// askAgent is a template.KeepRule that leaves the decision to the agent of this host.
+type askAgent func(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
+
+// Kept returns nothing without an agent on this host, or with one of an earlier release.
+func (ask askAgent) Kept(ctx context.Context, listed []template.Listed) (kept []template.Kept, err error) {
 	for some := range slices.Chunk(listed, api.MaxKnown) {
 		question := &apiv1.MirrorPreparation{}
 		for _, v := range some {
@@ -154,7 +157,7 @@ func (one *Mirror) keep(ctx context.Context, listed []template.Listed) (kept []t
 			}
 			question.Missing = append(question.Missing, asked)
 		}
-		answer, err := one.ask(ctx, &apiv1.ReportMirrorRequest{Prepare: question})
+		answer, err := ask(ctx, &apiv1.ReportMirrorRequest{Prepare: question})
 		if err != nil {
 			return nil, err
 		}

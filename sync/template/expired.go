@@ -42,6 +42,12 @@ type Listed struct {
 	Renewed time.Time // when a renewal was last seen; zero: not known
 }
 
+// KeepRule decides which expired values stay in a list.
+type KeepRule interface {
+	// Kept is asked about values with a TTL that the last text has listed, and the store does not. It returns those that stay.
+	Kept(ctx context.Context, missing []Listed) ([]Kept, error)
+}
+
 // Kept is a value that has expired and stays.
 type Kept struct {
 	Path    string
@@ -242,7 +248,7 @@ func (s *Source) viewKeeping(ctx context.Context) (*rendering, error) {
 func (s *Source) askKeep(ctx context.Context, added []listedValue) (gone map[string]bool, err error) {
 	var answer []Kept
 	if len(added) > 0 {
-		answer, err = s.o.Keep(ctx, s.expiring.question(added))
+		answer, err = s.o.Keep.Kept(ctx, s.expiring.question(added))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask whether expired values leave %s: %w", s.o.Path, err)

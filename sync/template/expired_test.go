@@ -68,7 +68,7 @@ type deafAgent struct {
 	remembers bool // that all values were renewed
 }
 
-func (a *deafAgent) keep(_ context.Context, missing []Listed) (kept []Kept, err error) {
+func (a *deafAgent) Kept(_ context.Context, missing []Listed) (kept []Kept, err error) {
 	for _, v := range missing {
 		if !a.hears.Load() && (a.remembers || !v.Renewed.IsZero()) {
 			kept = append(kept, Kept{Path: v.Path, Members: 2})
@@ -82,7 +82,7 @@ const backends = `[{{ keyOrDefault "max" "1" }}:{{ range ls "web" }} {{ .Key }}=
 // cutOff returns a template whose value /web/a was renewed, and has expired.
 func cutOff(t *testing.T, o Options) (*watched, *deafAgent) {
 	agent := &deafAgent{}
-	o.Keep = agent.keep
+	o.Keep = agent
 	w := watch(t, o, "/other", "1")
 	w.store.lease("/web/a", "A", 0)
 	synctest.Wait()
@@ -150,7 +150,7 @@ func TestKeptValueThatReturnsCountsAsRenewed(t *testing.T) {
 func TestKeptValueThatReturnsIsExplainedAsRenewed(t *testing.T) {
 	t.Parallel()
 	store, agent := newFakeStore(), &deafAgent{remembers: true}
-	o := Options{From: source(t, backends), Keep: agent.keep, Memory: filepath.Join(t.TempDir(), "used")}
+	o := Options{From: source(t, backends), Keep: agent, Memory: filepath.Join(t.TempDir(), "used")}
 	store.lease("/web/a", "A", 0)
 	store.absences["/web/a"] = mirror.Expired
 	had := map[string]record.Version{"/web/a": store.now["/web/a"].Version}
@@ -192,7 +192,7 @@ func TestWhatStaysAfterItsExpiry(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			store, agent := newFakeStore(), &deafAgent{remembers: true}
-			o := Options{From: source(t, c.text), Template: Template{Functions: c.functions}, Keep: agent.keep, Memory: filepath.Join(t.TempDir(), "used")}
+			o := Options{From: source(t, c.text), Template: Template{Functions: c.functions}, Keep: agent, Memory: filepath.Join(t.TempDir(), "used")}
 			store.lease("/web/a", "A", c.mode)
 			s := NewSource(store, o)
 			if _, err := s.Render(t.Context()); err != nil {
@@ -216,7 +216,7 @@ func TestTextOfAnExpiredValueLeavesTheDisk(t *testing.T) {
 	t.Parallel()
 	for _, why := range []string{"heard", "strict"} {
 		store, agent, state := newFakeStore(), &deafAgent{remembers: true}, t.TempDir()
-		o := Options{From: source(t, backends), Keep: agent.keep, Memory: filepath.Join(state, "used")}
+		o := Options{From: source(t, backends), Keep: agent, Memory: filepath.Join(state, "used")}
 		saved := func() bool {
 			if _, err := NewSource(store, o).Render(t.Context()); err != nil {
 				t.Fatal(err)

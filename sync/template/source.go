@@ -58,9 +58,8 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
-	// Keep is asked about values with a TTL that the last text has listed, and the store does not. It returns those that have expired and
-	// stay in the lists for now, see expired.go. If it is nil, none do.
-	Keep func(ctx context.Context, missing []Listed) ([]Kept, error)
+	// Keep says which expired values stay in the lists for now, see expired.go. If it is nil, none do.
+	Keep KeepRule
 	// Once says that the caller renders now, and does not follow. So its files are complete, even if they are open or empty.
 	Once bool
 	// Log gets errors that do not stop a rendering; nil: they are not logged.
