@@ -397,6 +397,9 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return repeat(ctx, time.Second, disk.Look) })
 	group.Go(func() error { return host.TidyMemory(ctx) })
 	group.Go(func() error { return host.Watchdog(ctx, disk.Hangs) })
+	for _, warning := range config.Warnings(r.config.File) {
+		a.log.Warn("a setting has no effect", "warning", warning.String())
+	}
 	host.Notify("READY=1")
 	a.log.Info("agent ready", "name", r.config.AgentName(), "peer_id", record.KeyOf(a.key).String(), "network", a.network.String(),
 		"version", a.options.Version, "socket", r.config.API.Socket, "listen", r.node.Addrs(), "tls", tlsAddr)
