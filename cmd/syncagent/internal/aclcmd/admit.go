@@ -395,18 +395,33 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 			plain = append(plain, id)
 			continue
 		}
+		text, err = admitPlain(text, plain, group) // the hosts keep the order of the list
+		if err != nil {
+			return nil, err
+		}
+		plain = nil
 		text, err = admitOne(now, text, id, group, o)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if len(plain) > 0 {
-		text, err = acl.AdmitAll(text, plain, group)
-		if err != nil {
-			return nil, cli.Usagef("%v", err).WithHint("%s", identitiesHint)
-		}
+	text, err = admitPlain(text, plain, group)
+	if err != nil {
+		return nil, err
 	}
 	return unlessInForce(now, text), nil
+}
+
+// admitPlain admits hosts that replace nobody and came by no invitation.
+func admitPlain(text []byte, hosts []acl.Identity, group string) ([]byte, error) {
+	if len(hosts) == 0 {
+		return text, nil
+	}
+	text, err := acl.AdmitAll(text, hosts, group)
+	if err != nil {
+		return nil, cli.Usagef("%v", err).WithHint("%s", identitiesHint)
+	}
+	return text, nil
 }
 
 // AdmitText returns the text of a policy from a backup with one more host in a group, or nil if it has the host already.
