@@ -185,3 +185,39 @@ func TestFailureWithOtherValuesGivesNoText(t *testing.T) {
 		t.Errorf("got %q and %v", s.latest().Text, err)
 	}
 }
+
+func TestRevokedValueLeavesWhileItsSuccessorWaits(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(backends)
+	r.store.write("/max", "2", "/web/a", "stolen", "/web/b", "B")
+	r.want("[2: a=stolen b=B]", "")
+	r.edit("{{ range }")
+	r.store.write("/web/a", "A")
+	r.want("[2: a=stolen b=B]", "unexpected")
+	r.store.absences = map[string]mirror.Absence{"/web/a": mirror.Revoked}
+	r.want("[2: b=B]", "unexpected")
+}
+
+func TestBackendsPassOneThatCannotBeRendered(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ key "max" }}:{{ range ls "web" }} {{ parseInt .Value }}{{ end }}`)
+	r.store.write("/max", "2")
+	r.store.leaseWith("/web/a", "1")
+	r.store.leaseWith("/web/b", "2")
+	r.want("2: 1 2", "")
+	r.store.leaseWith("/web/c", "3")
+	r.store.leaseWith("/web/typo", "4O")
+	r.store.leaseWith("/web/d", "4")
+	delete(r.store.now, "/web/a") // it expires
+	r.want("2: 2 3 4", "parseInt")
+	r.store.leaseWith("/web/b", "2O")
+	r.store.write("/web/c", "")
+	r.store.write("/max", "3")
+	r.want("2: 2 4", "parseInt")
+	r.store.leaseWith("/web/b", "20")
+	r.want("2: 20 4", "parseInt")
+	delete(r.store.now, "/web/typo")
+	r.want("3: 20 4", "")
+}
