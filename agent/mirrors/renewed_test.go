@@ -490,3 +490,68 @@ func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {
 		}
 	}, hostKind{probe: true}, hostKind{template: true, probe: true, rollback: true})
 }
+
+// The second mirror of a waiting host learns of the repair only at its next look.
+func TestWaitForARepairDoesNotFailBecauseOfAnotherMirror(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.hosts[1].stopService()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		w.restartAll()
+		time.Sleep(simSettle)
+		w.values["site"] = "better"
+		repair := []progress.PathVersion{{Path: "/app/site", Version: write(w.t, w.store, putOp("site", "better"))}}
+		for range simSettle / time.Second {
+			time.Sleep(time.Second)
+			for _, h := range w.started() {
+				p, _ := h.follow(w.t.Context(), h.key, repair, progress.StageTriggered)
+				if p.Fault != "" {
+					w.t.Fatalf("%s: %s", h.name, p.Fault)
+				}
+			}
+		}
+		w.wantCurrent(w.started()...)
+	}, hostKind{check: true, service: true, second: true})
+}
+
+func TestG14_WriteThatCannotBeRenderedIsHeldByAllMirrors(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		for _, h := range w.hosts {
+			h.edit = `{{ if key "/app/site" | regexMatch "bad" }}{{ key "/nowhere" }}{{ end }}`
+		}
+		w.bootAllButLast()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		w.wantNoKeys("after the typo")
+		w.settle(map[string]string{"site": "bad-again"})
+		w.restartAll()
+		time.Sleep(simSettle)
+		w.wantNoKeys("after a second typo and a restart")
+		w.settle(map[string]string{"site": "better"})
+		for _, h := range w.started() {
+			if h.keys() == "" || h.state() != w.state() {
+				w.t.Errorf("after the repair %s, and the key %q", h, h.keys())
+			}
+		}
+	}, hostKind{template: true, second: true}, hostKind{template: true, rollback: true, service: true, second: true})
+}
+
+// The other hosts can take all of the write, and would wait for the first one for ever.
+func TestTemplateThatFailsOnlyOnTheFirstHostHoldsNoKeysElsewhere(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.hosts[0].edit = `{{ if key "/app/logo" | regexMatch "new" }}{{ key "/nowhere" }}{{ end }}`
+		w.bootAllButLast()
+		w.settle(map[string]string{"logo": "new"})
+		w.spanningChangeOf("good")
+		time.Sleep(simSettle)
+		for _, h := range w.started()[1:] {
+			if h.keys() == "" || h.state() != w.state() {
+				w.t.Errorf("%s, and the key %q", h, h.keys())
+			}
+		}
+	}, hostKind{template: true, second: true})
+}

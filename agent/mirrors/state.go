@@ -45,10 +45,11 @@ type state struct {
 
 // changes are the values that the files of a mirror lack.
 type changes struct {
-	waiting []mirror.Planned // for other hosts
-	aside   []mirror.Planned // the same, behind a stopped change
-	refused []mirror.Planned
-	good    lastGood
+	waiting    []mirror.Planned // for other hosts
+	aside      []mirror.Planned // the same, behind a stopped change
+	refused    []mirror.Planned
+	unrendered []mirror.Planned // see Mirror.unrendered
+	good       lastGood
 }
 
 // fileState is how far a mirror is with one version of a path. The file of a template counts as that of every value that it uses.
@@ -125,7 +126,9 @@ func publicStop(status mirror.Status) string {
 
 // changes reads the journal, and so may wait for the disk.
 func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
-	return changes{waiting: one.valuesOf(waiting), aside: aside, refused: one.valuesOf(one.Refused()), good: one.lastGood()}
+	return changes{
+		waiting: one.valuesOf(waiting), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered(), good: one.lastGood(),
+	}
 }
 
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,

@@ -23,6 +23,7 @@ const reportRevision = 4
 func (s *state) message() *apiv1.ReportMirrorRequest {
 	now := time.Now()
 	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands, WaitingAside: waitingValues(s.aside)}
+	rest.Unrendered = waitingValues(s.unrendered)
 	rest.CommandsMs, rest.ChangedMs = s.commandsTake.Milliseconds(), max(s.changed.UnixMilli(), 0)
 	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
 		if s.faults[code] != "" {
@@ -57,16 +58,17 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	for _, v := range rest.GetUnsettled()[max(0, len(rest.GetUnsettled())-maxUnsettled):] {
 		s.unsettled = append(s.unsettled, verdictOf(v, now))
 	}
-	var waiting, aside, refused, behind error
+	var waiting, aside, refused, unrendered, behind error
 	s.aside, aside = waitingOf(rest.GetWaitingAside())
 	s.waiting, waiting = waitingOf(r.GetWaiting())
 	s.refused, refused = waitingOf(r.GetRefused())
+	s.unrendered, unrendered = waitingOf(rest.GetUnrendered())
 	s.good.behind, behind = waitingOf(r.GetBehind())
 	s.good.known = r.GetBehindKnown()
 	if r.GetRevision() == 0 {
 		s.completeEarlier(r)
 	}
-	return s, cmp.Or(waiting, aside, refused, behind)
+	return s, cmp.Or(waiting, aside, refused, unrendered, behind)
 }
 
 // message returns the answer to a question of the agent.

@@ -62,11 +62,12 @@ type waveGate struct {
 	aside  *waveGate // see newGate; nil: this is such a gate
 
 	// Only the look that runs uses these.
-	turn    *wave.Turn
-	before  []mirror.Planned // the change of the last look
-	arrived time.Time        // of that change
-	repeats bool             // that change is onlyRepeats
-	outputs sync.Map         // wave.ID -> what that host's command printed
+	turn       *wave.Turn
+	before     []mirror.Planned // the change of the last look
+	arrived    time.Time        // of that change
+	repeats    bool             // that change is onlyRepeats
+	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
+	outputs    sync.Map         // wave.ID -> what that host's command printed
 
 	mu     sync.Mutex
 	change string                    // names what waits for other hosts
@@ -82,6 +83,7 @@ type decision struct {
 	mirror.Turn
 	brief     string // Why without the files and the output, which not every host may read
 	blocker   wave.Blocker
+	unused    bool      // its turn has come, but another mirror of this host holds a part of the write
 	at, until time.Time // when it was made, and when to look again
 }
 
@@ -116,10 +118,14 @@ func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold)
 
 // run decides about the changes of a mirror in this process until ctx ends.
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
+	var fails <-chan struct{}
+	if one.template != nil {
+		fails = one.template.Fails()
+	}
 	for ctx.Err() == nil {
 		change, aside := one.Waiting(), one.WaitingAside()
 		now := one.state()
-		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused())}
+		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered()}
 		g.note(&now)
 		d, looked := g.decide(now.waiting)
 		one.Decide(change, d.Turn)
@@ -127,6 +133,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		one.DecideAside(aside, dAside.Turn)
 		select {
 		case <-one.Waits():
+		case <-fails:
 		case <-looked:
 		case <-lookedAside:
 		case <-d.again(looked):
@@ -144,6 +151,14 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	}
 	file, _ := one.Mirror.Progress(one.template.Path())
 	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool { return one.IsAside(p.Path) })
+}
+
+// unrendered returns the values that stay out of the text until the template can be rendered again.
+func (one *Mirror) unrendered() []mirror.Planned {
+	if one.template == nil {
+		return nil
+	}
+	return one.template.Unrendered()
 }
 
 // valuesSince returns the values in the present text of the template that differ from those of an earlier one.
@@ -332,7 +347,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		}
 	}
 	if change == "" {
-		g.before = nil
+		g.before, g.waitsSince = nil, time.Time{}
 		g.turn.Idle()
 		g.turn.See(now, connected)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
@@ -357,6 +372,9 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
+	if d.Take || d.Held {
+		g.waitsSince = time.Time{}
+	}
 	if d.Take {
 		isDeleted := func(path string) bool {
 			stored, _ := storedAt(g.Store, []string{path}) // it fails only when the agent stops
@@ -378,6 +396,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	}
 	g.turn.Recall(o)
 	g.before, g.arrived = awaited, time.Now()
+	g.waitsSince = cmp.Or(g.waitsSince, g.arrived)
 	g.outputs.Clear()
 }
 

@@ -191,10 +191,12 @@ func refusedAside(m *state) outcome {
 }
 
 // atGate returns the outcome of a version that waits at a gate. If the gate holds it back for a file that the asking mirror does not wait
-// for, it will not try it, unless it has yet to see the repair.
+// for, it will not try it, unless it has yet to see the repair. Nor must anybody wait for a gate that cannot use its turn.
 func (q inquiry) atGate(g *gateState) outcome {
 	b := g.last.blocker
 	switch {
+	case g.last.unused:
+		return untested
 	case !b.Refused, slices.ContainsFunc(q.change, func(p mirror.Planned) bool { return p.Path == b.Path }):
 		return queued
 	case q.stored[b.Path].version != g.queued[b.Path]:

@@ -21,6 +21,9 @@ import (
 // One that is held lasts for as long as its mirror is known, also over restarts. That mirror still lacks its part of the write.
 const claimKept = time.Minute
 
+// heldLook is how long a gate whose change is held may take to look again, and to get its answers.
+const heldLook = wave.AskHeld + wavesAsked
+
 // heldByAbsent is the reason of a held claim that is not repeated any more.
 const heldByAbsent = "another mirror of this host lacks a stopped part of the write, and does not run"
 
@@ -149,16 +152,24 @@ func (c claim) linkIn(linked map[string]string) (own string, shares bool) {
 // refusalSuffix makes the name of the claim on what a mirror has refused itself.
 const refusalSuffix = "\x00refused"
 
-// noteClaims has the other gates of the host hold the writes that this mirror has refused, and ends the claims on what waits no more. A
-// mirror that starts or does not run has not compared its files with the store, so its claims stay.
+// noteClaims has the other gates of the host hold the writes that this mirror has refused or cannot render, and ends the claims on what waits
+// no more. A mirror that starts or does not run has not compared its files with the store, so its claims stay.
 func (g *waveGate) noteClaims(s *state, refuses bool) {
+	lacks := s.unrendered
+	if len(lacks) > 0 {
+		skips, _ := skippedBy(g.Store, lacks) // it fails only when the agent stops
+		lacks = slices.Concat(lacks, skips)
+	}
 	if refuses {
-		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(s.refused), held: "another mirror of this host has refused a part of the write"})
+		lacks = slices.Concat(lacks, s.refused)
+	}
+	if len(lacks) > 0 {
+		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(lacks), held: "another mirror of this host has refused a part of the write"})
 	}
 	if !s.runs() || s.word() == mirror.StateStarting {
 		return
 	}
-	if !refuses {
+	if len(lacks) == 0 {
 		g.claims.set(g.dir+refusalSuffix, claim{})
 	}
 	if len(s.waiting) == 0 {
@@ -181,14 +192,20 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 	switch {
 	case !blocked, v.Held:
 		return own
-	case other.held != "":
-		own.brief = other.held
+	case other.held != "" && !g.mayRepair(other, lacks[0]):
+		own.brief, own.unused = other.held, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
-	case v.Take && v.Step > 1:
+	case v.Take && (v.Step > 1 || other.held != ""):
 		own.brief = "another mirror of this host waits with a part of the write"
 		own.Turn = mirror.Turn{Why: own.brief}
 	}
 	return own
+}
+
+// mayRepair reports whether a change may end a held claim that knows nothing of its newest write. The other gate learns that only
+// after the first host has passed. Until then the change waits: if it were held, --wait would fail for the repair.
+func (g *waveGate) mayRepair(other claim, newest mirror.Planned) bool {
+	return !other.writes[newest.Version.Write.String()] && time.Since(g.waitsSince) < g.hold()+wavesMargin+heldLook
 }
 
 func pathOfWrite(change []mirror.Planned, write string) string {

@@ -29,6 +29,18 @@ func (s *Source) AwaitsRepair(path string, v record.Version) bool {
 	return held && met.Compare(v) >= 0
 }
 
+// Unrendered returns the versions and deletes that stay out of the text until the template can be rendered again.
+func (s *Source) Unrendered() (lacks []mirror.Planned) {
+	last := s.latest()
+	for path, v := range last.held {
+		lacks = append(lacks, mirror.Planned{Path: path, Version: v, Had: last.Used.versions[path]})
+	}
+	return lacks
+}
+
+// Fails receives after Unrendered may have changed.
+func (s *Source) Fails() <-chan struct{} { return s.fails }
+
 // beforeFailure returns a rendering in place of one that has failed. It returns that one if no text can be made of the last one.
 func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []listedValue, failed *rendering) *rendering {
 	history, hasHistory := s.store.(archive)

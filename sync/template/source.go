@@ -78,6 +78,7 @@ type Source struct {
 
 	expiring *expiring
 	editions *editions
+	fails    pause.Signal // see Fails
 
 	mu       sync.Mutex
 	last     *rendering
@@ -94,6 +95,7 @@ func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
+		fails: pause.NewSignal(),
 	}
 }
 
@@ -189,6 +191,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	next.took = next.at.Sub(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !maps.Equal(next.held, s.last.held) {
+		s.fails.Notify()
+	}
 	s.last = next
 	return next, nil
 }

@@ -14,6 +14,9 @@ const (
 	lookBeyond  = 2               // so many waiting hosts mark the end of those that have the change
 )
 
+// AskHeld is how often a host asks about a change that is held.
+const AskHeld = 15 * time.Second
+
 // state is another host that takes part, as the asking one sees it.
 type state struct {
 	id      ID
@@ -112,7 +115,7 @@ func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:
-		return Verdict{Held: true, Again: 15 * time.Second, Who: t.refusal.id, Why: "stopped it: " + t.refusal.fault}
+		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: "stopped it: " + t.refusal.fault}
 	case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):
 		return t.tooManyLost()
 	case room:
@@ -138,7 +141,7 @@ func (t *tally) tooManyLost() Verdict {
 		}
 	}
 	why += fmt.Sprintf("; it may have taken %d hosts down, so put a stopped file again to have another host try", len(t.lost))
-	return Verdict{Held: true, Again: 15 * time.Second, Who: h.id, Why: why}
+	return Verdict{Held: true, Again: AskHeld, Who: h.id, Why: why}
 }
 
 // settles reports whether a verdict stands without the hosts that come after the tallied ones.

@@ -8772,6 +8772,8 @@ type MirrorState struct {
 	Commands []string `protobuf:"bytes,8,rep,name=commands,proto3" json:"commands,omitempty"`
 	// Values with a TTL that wait for their turn on top of the last good state, while the change in waiting or refused is stopped.
 	WaitingAside []*WaitingValue `protobuf:"bytes,40,rep,name=waiting_aside,json=waitingAside,proto3" json:"waiting_aside,omitempty"`
+	// Values that stay out of the text until its template can be rendered again.
+	Unrendered []*WaitingValue `protobuf:"bytes,41,rep,name=unrendered,proto3" json:"unrendered,omitempty"`
 	// How long its commands may take for one change, by their settings.
 	CommandsMs int64 `protobuf:"varint,30,opt,name=commands_ms,json=commandsMs,proto3" json:"commands_ms,omitempty"`
 	// When it last changed a file, in Unix milliseconds; 0: not since it started.
@@ -8869,6 +8871,13 @@ func (x *MirrorState) GetCommands() []string {
 func (x *MirrorState) GetWaitingAside() []*WaitingValue {
 	if x != nil {
 		return x.WaitingAside
+	}
+	return nil
+}
+
+func (x *MirrorState) GetUnrendered() []*WaitingValue {
+	if x != nil {
+		return x.Unrendered
 	}
 	return nil
 }
@@ -10804,7 +10813,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"try_result\x18\x18 \x01(\rR\ttryResult\x12\x1a\n" +
 	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
-	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\x9f\x03\n" +
+	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\xdb\x03\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -10814,7 +10823,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tunsettled\x18\x06 \x03(\v2\x15.syncagent.v1.VerdictR\tunsettled\x12\x1a\n" +
 	"\btemplate\x18\a \x01(\tR\btemplate\x12\x1a\n" +
 	"\bcommands\x18\b \x03(\tR\bcommands\x12?\n" +
-	"\rwaiting_aside\x18( \x03(\v2\x1a.syncagent.v1.WaitingValueR\fwaitingAside\x12\x1f\n" +
+	"\rwaiting_aside\x18( \x03(\v2\x1a.syncagent.v1.WaitingValueR\fwaitingAside\x12:\n" +
+	"\n" +
+	"unrendered\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\n" +
+	"unrendered\x12\x1f\n" +
 	"\vcommands_ms\x18\x1e \x01(\x03R\n" +
 	"commandsMs\x12\x1d\n" +
 	"\n" +
@@ -11254,110 +11266,111 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	56,  // 94: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
 	56,  // 95: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
 	122, // 96: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	121, // 97: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	127, // 98: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	125, // 99: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	123, // 100: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	122, // 101: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	121, // 102: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	123, // 103: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	64,  // 104: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 105: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 106: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 107: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 108: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 109: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 110: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 111: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 112: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 113: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 114: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 115: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 116: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 117: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 118: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 119: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 120: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 121: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 122: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 123: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 124: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 125: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 126: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 127: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 128: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 129: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 130: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 131: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 132: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 133: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 134: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 135: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 136: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 137: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 138: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 139: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 140: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 141: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 142: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 143: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 144: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 145: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 146: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 147: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 148: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 149: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 150: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 151: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 152: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 153: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 154: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 155: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 156: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 157: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 158: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 159: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 160: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 161: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 162: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 163: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 164: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 165: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 166: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 167: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 168: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 169: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 170: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 171: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 172: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 173: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 174: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 175: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 176: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 177: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 178: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 179: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 180: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 181: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 182: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 183: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 184: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 185: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 186: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 187: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 188: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 189: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 190: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 191: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 192: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 193: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 194: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 195: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	156, // [156:196] is the sub-list for method output_type
-	116, // [116:156] is the sub-list for method input_type
-	115, // [115:116] is the sub-list for extension type_name
-	114, // [114:115] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	122, // 97: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	121, // 98: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	127, // 99: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	125, // 100: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	123, // 101: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	122, // 102: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	121, // 103: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	123, // 104: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	64,  // 105: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 106: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 107: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 108: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 109: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 110: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 111: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 112: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 113: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 114: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 115: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 116: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 117: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 118: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 119: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 120: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 121: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 122: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 123: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 124: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 125: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 126: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 127: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 128: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 129: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 130: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 131: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 132: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 133: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 134: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 135: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 136: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 137: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 138: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 139: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 140: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 141: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 142: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 143: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 144: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 145: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 146: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 147: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 148: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 149: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 150: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 151: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 152: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 153: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 154: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 155: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 156: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 157: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 158: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 159: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 160: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 161: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 162: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 163: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 164: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 165: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 166: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 167: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 168: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 169: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 170: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 171: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 172: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 173: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 174: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 175: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 176: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 177: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 178: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 179: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 180: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 181: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 182: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 183: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 184: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 185: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 186: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 187: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 188: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 189: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 190: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 191: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 192: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 193: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 194: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 195: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 196: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	157, // [157:197] is the sub-list for method output_type
+	117, // [117:157] is the sub-list for method input_type
+	116, // [116:117] is the sub-list for extension type_name
+	115, // [115:116] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
