@@ -218,3 +218,23 @@ func TestDirectoryFailsOnlyWhatIsLeft(t *testing.T) {
 		t.Errorf("reasons %q and %q", d.Failure("a"), d.Failure("in place"))
 	}
 }
+
+// oneFile is a Composer that makes the same file of any values.
+type oneFile struct {
+	Composer
+	file File
+}
+
+func (c oneFile) Compose(context.Context, Values) (File, bool, error) { return c.file, true, nil }
+
+func TestCompositionKeepsTheModeOfTheFileInPlace(t *testing.T) {
+	t.Parallel()
+	b := newPartBench(t, Options{File: "site.conf"})
+	b.write("site.conf", "old")
+	must(t, os.Chmod(b.path("site.conf"), 0o660))
+	c := composition{b.at, oneFile{file: File{Mode: 0o644, KeepsMode: true}}}
+	wanted, ok, err := c.Compose(t.Context(), Values{})
+	if !ok || err != nil || wanted.Mode != 0o640 {
+		t.Errorf("mode %o, made: %v, %v; want 640, which both the file and the limit allow", wanted.Mode, ok, err)
+	}
+}
