@@ -51,6 +51,28 @@ func consulServers(dir string) (*servers, error) {
 	return s, nil
 }
 
+const consulTemplate = "consul-template"
+
+func consulTemplateServers(dir string) (*servers, error) {
+	if _, err := exec.LookPath(consulTemplate); err != nil {
+		return nil, fmt.Errorf("%w: consul-template is not installed (go install builds it)", errAbsent)
+	}
+	return consulServers(dir)
+}
+
+// consulTemplateHost is the hostProgram of the makers of Consul. It asks for no stale answers, like the bare watcher.
+func consulTemplateHost(url, dir, command string, list bool) *exec.Cmd {
+	text := `{{ key "m/` + hot + `" }}`
+	if list {
+		text = listTemplate
+	}
+	config := fmt.Sprintf(`{"consul": {"address": %q}, "max_stale": "0s", "vault": {"renew_token": false},
+		"template": [{"contents": %q, "destination": %q, "command": %q}]}`, url, text, filepath.Join(dir, hot), command)
+	file := dir + ".json"
+	check(os.WriteFile(file, []byte(config), 0o600))
+	return exec.Command(consulTemplate, "-config", file)
+}
+
 var consulClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 
 func consulPut(url, key, value string) error {

@@ -30,7 +30,8 @@ func costStages() []stage {
 		{"bytes of a put, etcd", 2 * time.Minute, etcdPutBytes},
 	}
 	for _, p := range peers {
-		if p.name != noStore {
+		hasOwnServers := p.name != noStore && p.name != consulTemplate
+		if hasOwnServers {
 			jobs = append(jobs, job{"at rest, " + p.name, 2 * time.Minute, p.atRest})
 		}
 	}

@@ -12,13 +12,11 @@ type goal struct {
 	of     string // the other figure, if any
 }
 
-// The goals for one value are 0.8 times and once the time of Consul with consul-template. That took 1.3 and 1.5 times as long as
-// etcd with a bare watcher, which is easier to install.
 var goals = []goal{
-	{"few", 1.04, "etcd few"},
-	{"import", 1.04, "etcd few"},
-	{"awaited", 1.04, "etcd few"},
-	{"many", 1.5, "etcd many"},
+	{"few", 0.8, consulTemplate + " few"},
+	{"import", 0.8, consulTemplate + " few"},
+	{"awaited", 0.8, consulTemplate + " few"},
+	{"many", 1, consulTemplate + " many"},
 	{"puts of 1, etcd", 0.67, "puts of 1, syncagent"}, // we make 1.5 times as many
 	{"put bytes, syncagent", 10, ""},
 	{"renewals processor 500", 8, ""},

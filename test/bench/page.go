@@ -66,7 +66,7 @@ func (r results) machine() string {
 	_ = syscall.Sysinfo(&system) // it fails only for a bad pointer
 	memory := float64(system.Totalram) * float64(system.Unit) / (1 << 30)
 	programs := []string{runtime.Version()}
-	for _, name := range []string{"etcd", "consul"} {
+	for _, name := range []string{"etcd", "consul", consulTemplate} {
 		out, _ := exec.Command(name, "--version").Output() // the gaps name a program that is missing
 		if version := regexp.MustCompile(`\d+\.\d+\.\d+`).Find(out); version != nil {
 			programs = append(programs, name+" "+string(version))

@@ -9,20 +9,31 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// peerSystem is another way to get a value to many hosts: three servers, and the watcher of watcher.go on each host. None of them encrypts
-// or authenticates here.
+// peerSystem is another way to get a value to many hosts: three servers, and a program on each host. None of them encrypts or
+// authenticates here.
 type peerSystem struct {
 	name  string
 	start func(dir string) (*servers, error)
+	host  hostProgram
+	pause time.Duration // of that program after a change, which must not count for the next one
 }
+
+// hostProgram follows a server, writes the files into dir, and runs the command. With list it renders listTemplate.
+type hostProgram func(url, dir, command string, list bool) *exec.Cmd
 
 const noStore = "no network"
 
-var peers = []peerSystem{{"etcd", etcdServers}, {"Consul", consulServers}, {noStore, noServers}}
+var peers = []peerSystem{
+	{name: "etcd", start: etcdServers, host: bareWatcher("etcd")},
+	{name: "Consul", start: consulServers, host: bareWatcher("Consul")},
+	{name: consulTemplate, start: consulTemplateServers, host: consulTemplateHost, pause: 100 * time.Millisecond},
+	{name: noStore, start: noServers, host: bareWatcher(noStore)},
+}
 
 // servers are those of a peer that runs.
 type servers struct {
@@ -71,14 +82,29 @@ func startProcess(cmd *exec.Cmd) {
 	})
 }
 
+// bareWatcher returns the program of watcher.go for a system.
+func bareWatcher(system string) hostProgram {
+	return func(url, dir, command string, list bool) *exec.Cmd {
+		self, err := os.Executable()
+		check(err)
+		cmd := exec.Command(self, url, dir, command, fmt.Sprint(list))
+		cmd.Env = []string{watcherVariable + "=" + system}
+		return cmd
+	}
+}
+
+func (p peerSystem) newChanger(dir string, put func(word string) error) *changer {
+	c := newChanger(dir, put)
+	c.prepare = func() { time.Sleep(p.pause) }
+	return c
+}
+
 // addHost starts a watcher, and returns the directory of its files.
 func (p peerSystem) addHost(s *servers, dir string, c *changer, list bool) string {
 	number := len(s.inputs)
 	dir = filepath.Join(dir, fmt.Sprint("host", number))
-	self, err := os.Executable()
-	check(err)
-	cmd := exec.Command(self, s.urls[number%len(s.urls)], dir, c.command(dir), fmt.Sprint(list))
-	cmd.Env, cmd.Stderr = []string{watcherVariable + "=" + p.name, "PATH=" + os.Getenv("PATH")}, os.Stderr
+	cmd := p.host(s.urls[number%len(s.urls)], dir, c.command(dir), list)
+	cmd.Env, cmd.Stderr = append(cmd.Env, "PATH="+os.Getenv("PATH")), os.Stderr
 	input, err := cmd.StdinPipe()
 	check(err)
 	s.inputs = append(s.inputs, input)
@@ -92,7 +118,7 @@ func (p peerSystem) oneValue(dir string, n sizes, r results) error {
 	if err != nil {
 		return err
 	}
-	c := newChanger(dir, func(word string) error { return s.put(hot, certificate(word)) })
+	c := p.newChanger(dir, func(word string) error { return s.put(hot, certificate(word)) })
 	for range n.few {
 		p.addHost(s, dir, c, false)
 	}
@@ -118,7 +144,7 @@ func (p peerSystem) template(dir string, n sizes, r results) error {
 	if err := puts.Wait(); err != nil {
 		return err
 	}
-	c := newChanger(dir, func(word string) error { return s.put(hot, word) })
+	c := p.newChanger(dir, func(word string) error { return s.put(hot, word) })
 	files := p.addHost(s, dir, c, true)
 	r[p.name+" template"] = c.median(s.watchers, n.changes/2)
 	checkList(files, n.values)

@@ -29,21 +29,29 @@ func (r results) tables(n sizes) string {
 	ms := func(name string) string { return r.show("ms", name) }
 	files, values := commas(n.files), commas(n.values)
 
-	table("From a change to a reloaded application", "work", "syncagent", "etcd", "Consul", "no network")
-	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "", "", "")
-	row("the same as an import", ms("import"), "", "", "")
-	row("the same, a put that nobody waits for", ms("default"), "", "", "")
-	row("the same with `debounce` 1 ms, as in all rows below", ms("few"), ms("etcd few"), ms("Consul few"), ms(noStore+" few"))
-	row("processor time of a host for it, without the command",
-		ms("few processor"), ms("etcd few processor"), ms("Consul few processor"), ms(noStore+" few processor"))
-	row(fmt.Sprintf("one value to %d hosts", n.many), ms("many"), ms("etcd many"), ms("Consul many"), ms(noStore+" many"))
-	row("one of "+files+" files", ms("plain"), "", "", "")
-	row("the same with `check` (no network: a hard link for each file)", ms("check"), "", "", ms("links"))
-	row("the same with `swap: directory`", ms("swap"), "", "", "")
-	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), "")
-	row("the same as a template service", ms("render"), "", "", "")
-	row(files+" files to a new host (no network: eight synced at a time)", ms("fill"), "", "", ms("local fill"))
-	row("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "", "", "")
+	compared := func(work, figure string) {
+		cells := []string{work, ms(figure)}
+		for _, p := range peers {
+			cells = append(cells, ms(p.name+" "+figure))
+		}
+		row(cells...)
+	}
+	alone := func(work, ours, local string) { row(work, ours, "", "", "", local) }
+
+	table("From a change to a reloaded application", "work", "syncagent", "etcd", "Consul", consulTemplate, noStore)
+	alone(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "")
+	alone("the same as an import", ms("import"), "")
+	alone("the same, a put that nobody waits for", ms("default"), "")
+	compared("the same with `debounce` 1 ms, as in all rows below", "few")
+	compared("processor time of a host for it, without the command", "few processor")
+	compared(fmt.Sprintf("one value to %d hosts", n.many), "many")
+	alone("one of "+files+" files", ms("plain"), "")
+	alone("the same with `check` (no network: a hard link for each file)", ms("check"), ms("links"))
+	alone("the same with `swap: directory`", ms("swap"), "")
+	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), ms(consulTemplate+" template"), "")
+	alone("the same as a template service", ms("render"), "")
+	alone(files+" files to a new host (no network: eight synced at a time)", ms("fill"), ms("local fill"))
+	alone("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "")
 
 	table("Writes and reads", "three agents or servers, one client", "syncagent", "etcd")
 	row("durable puts a second, 1 caller", r.show("", "puts of 1, syncagent"), r.show("", "puts of 1, etcd"))
