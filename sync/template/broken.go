@@ -13,7 +13,14 @@ import (
 // a value. Backends still come and go: the text is made of the template of the last text, the present values with a TTL, and the other
 // values of the last text. These wait, for they may be the fault or belong to it. The file carries the error as mirror.File.Fault.
 //
-// If that fails too, the new writes with a TTL are suspects. They are added one by one, and those stay out that cannot be rendered.
+// If that fails too, the new writes with a TTL are suspects. They are added in groups, and those stay out that cannot be rendered.
+
+const (
+	// retriedCulprits is how many of the writes that stay out may fail again in one rendering. They take turns: another value may repair one.
+	retriedCulprits = 4
+	// maxAdmitting bounds the search among suspects, so that there is a text within maxTime. The next rendering continues it.
+	maxAdmitting = maxTime / 3
+)
 
 // AwaitsRepair reports whether a version of a path, or a later one, stays out of the text until the template can be rendered again. A
 // version that no rendering has met yet does not: it may be that repair.
@@ -49,28 +56,39 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 	if !hasHistory || s.o.Once || !(hasEdition || s.o.Stored) {
 		return failed
 	}
-	f := fallback{source: s, store: store, history: history, candidates: candidates, failed: failed, good: good, had: s.remembered()}
-	var suspects []record.Version
+	f := fallback{
+		source: s, store: store, history: history, candidates: candidates, failed: failed, good: good, had: s.remembered(),
+		steps: map[string]valueStep{}, fetched: map[string]Value{},
+	}
+	var suspects []record.ID
 	next, taken := f.without(ctx, nil)
 	for next.err != nil && len(taken) > 0 { // each round has more suspects
-		suspects = append(suspects, taken...)
+		suspects = append(suspects, writesOf(taken)...)
 		next, taken = f.without(ctx, suspects)
 	}
 	if next.err != nil {
 		return failed
 	}
-	slices.SortFunc(suspects, record.Version.Compare)
-	suspects = slices.CompactFunc(suspects, func(a, b record.Version) bool { return a.Write == b.Write })
-	for i := 0; i < len(suspects); {
-		others := slices.Concat(suspects[:i], suspects[i+1:])
-		with, _ := f.without(ctx, others)
-		if with.err == nil {
-			next, suspects = with, others
-		} else {
-			i++
-		}
+	return f.admit(ctx, next, suspects, s.latest().culprits)
+}
+
+// writesOf returns the writes of some versions, the oldest first.
+func writesOf(versions []record.Version) []record.ID {
+	slices.SortFunc(versions, record.Version.Compare)
+	writes := make([]record.ID, len(versions))
+	for i, v := range versions {
+		writes[i] = v.Write
 	}
-	return next
+	return slices.Compact(writes)
+}
+
+// except returns the writes that are not among the others, in their order.
+func except(writes, others []record.ID) []record.ID {
+	among := make(map[record.ID]bool, len(others))
+	for _, w := range others {
+		among[w] = true
+	}
+	return slices.DeleteFunc(slices.Clone(writes), func(w record.ID) bool { return among[w] })
 }
 
 // fallback makes texts on top of the last one, from one state of the store.
@@ -82,16 +100,44 @@ type fallback struct {
 	failed     *rendering
 	good       edition       // of the last text
 	had        mirror.Values // by the last text
+
+	// What the store was asked already, by path.
+	steps   map[string]valueStep
+	fetched map[string]Value
 }
 
-// without renders without the writes that wait, and without those of the suspects. Taken are the new versions and deletes that it has read.
-func (f *fallback) without(ctx context.Context, suspects []record.Version) (next *rendering, taken []record.Version) {
+// admit adds to a text without the suspects those of them that can be rendered. The culprits of the last text come last, and not all of them
+// are tried, so that the work grows with the new writes only.
+func (f *fallback) admit(ctx context.Context, next *rendering, suspects, culprits []record.ID) *rendering {
+	fresh := except(suspects, culprits)
+	gone := except(culprits, suspects)
+	untried := slices.Concat(fresh, except(culprits, gone))
+	group, mayFail := max(len(fresh), 1), len(fresh)+retriedCulprits
+	var out []record.ID
+	for end := time.Now().Add(maxAdmitting); len(untried) > 0 && len(out) < mayFail && time.Now().Before(end); {
+		group = min(group, len(untried))
+		with, _ := f.without(ctx, slices.Concat(out, untried[group:]))
+		switch {
+		case with.err == nil:
+			next, untried, group = with, untried[group:], 2*group
+		case group > 1:
+			group /= 2
+		default:
+			out, untried = append(out, untried[0]), untried[1:]
+		}
+	}
+	next.culprits = slices.Concat(except(untried, fresh), out)
+	return next
+}
+
+// without renders without the writes that wait, and without the suspects. Taken are the new versions and deletes that it has read.
+func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *rendering, taken []record.Version) {
 	s := f.source
-	earlier := earlierReader{ctx: ctx, store: f.history, values: mirror.Values{}}
+	earlier := earlierReader{ctx: ctx, store: f.history, values: mirror.Values{}, fetched: f.fetched}
 	next = &rendering{failed: f.failed, edition: f.good.version(), held: mirror.Values{}}
 	waits := map[record.ID]bool{}
-	for _, v := range suspects {
-		waits[v.Write] = true
+	for _, write := range suspects {
+		waits[write] = true
 	}
 	if s.o.Stored {
 		waits[f.failed.Used.versions[s.o.From].Write] = true // even with a TTL
@@ -102,7 +148,7 @@ func (f *fallback) without(ctx context.Context, suspects []record.Version) (next
 		earlier.keepingReader = newKeepingReader(f.store, f.candidates)
 		next.Result, next.err = s.from(ctx, earlier)
 		next.listed, next.added = earlier.result()
-		steps, err := s.stepsFrom(ctx, f.had, &next.Used, next.held)
+		steps, err := f.stepsTo(ctx, &next.Used, next.held)
 		if err != nil {
 			return &rendering{err: err}, nil
 		}
@@ -127,52 +173,73 @@ func (f *fallback) without(ctx context.Context, suspects []record.Version) (next
 type valueStep struct {
 	path  string
 	from  record.Version // zero: there was no value, or it has expired or was revoked
-	by    record.Version // the present version, or the delete
+	to    record.Version // zero: there is no value
+	by    record.Version // the present version, or the delete; zero: the step may not wait
 	lasts bool           // it puts or deletes a value without a TTL, so its whole write waits
 }
 
-// stepsFrom returns the steps from had to what a rendering has used, if they may wait and are not held already. What the last text has
-// not read, such as the settings of a new backend, has not changed.
-func (s *Source) stepsFrom(ctx context.Context, had mirror.Values, used *Used, held mirror.Values) (steps []valueStep, err error) {
+// stepsTo returns the steps from the last text to what a rendering has used, if they may wait and are not held already. What the last text
+// has not read, such as the settings of a new backend, has not changed.
+func (f *fallback) stepsTo(ctx context.Context, used *Used, held mirror.Values) (steps []valueStep, err error) {
+	var changed []string
 	before, now := mirror.Values{}, mirror.Values{}
-	for path, v := range changesOf(had, used.versions) {
-		was, read := had.Get(path)
+	for path, v := range changesOf(f.had, used.versions) {
+		was, read := f.had.Get(path)
 		_, reads := used.Version(path)
 		_, isHeld := held[path]
-		if read && reads && was != v && !isHeld {
+		if !read || !reads || was == v || isHeld {
+			continue
+		}
+		changed = append(changed, path)
+		if st, known := f.steps[path]; !known || st.to != v {
 			before[path], now[path] = was, v
 		}
 	}
+	if err := f.learnSteps(ctx, before, now); err != nil {
+		return nil, err
+	}
+	for _, path := range changed {
+		if st := f.steps[path]; !st.by.IsZero() {
+			steps = append(steps, st)
+		}
+	}
+	return steps, nil
+}
+
+// learnSteps asks the store about the steps between the versions of some paths.
+func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) error {
+	s := f.source
 	if len(now) == 0 {
-		return nil, nil
+		return nil
 	}
 	causes, err := s.store.Absences(ctx, before)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ended, err := s.Lifetimes(ctx, before.Shown())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	begun, err := s.Lifetimes(ctx, now.Shown())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for path, v := range now {
 		was, until := before[path], ended[path].Expires
-		st := valueStep{path: path, from: was, by: v, lasts: begun[path].Expires.IsZero()}
-		if v.IsZero() {
+		st := valueStep{path: path, from: was, to: v, by: v, lasts: begun[path].Expires.IsZero()}
+		if v.IsZero() { // without a delete it has expired, and must not stay
 			st.by, st.lasts = ended[path].Deleted, until.IsZero()
 		}
 		expired := !until.IsZero() && !until.After(time.Now())
 		if expired || causes[path] == mirror.Revoked {
 			st.from = record.Version{}
 		}
-		if !st.by.IsZero() && mayWait(causes[path], was, v) { // without a write it has expired, and must not stay
-			steps = append(steps, st)
+		if !mayWait(causes[path], was, v) {
+			st.by = record.Version{}
 		}
+		f.steps[path] = st
 	}
-	return steps, nil
+	return nil
 }
 
 // mayWait reports whether the step between two versions may be held. As behind a refused change, rollouts and revocations are not.

@@ -2,6 +2,7 @@ package template
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -220,4 +221,54 @@ func TestBackendsPassOneThatCannotBeRendered(t *testing.T) {
 	r.want("2: 20 4", "parseInt")
 	delete(r.store.now, "/web/typo")
 	r.want("3: 20 4", "")
+}
+
+// countingStore counts the lists that renderings read.
+type countingStore struct {
+	historyStore
+	lists *int
+}
+
+func (s countingStore) View(_ context.Context, fn func(Reader) error) (string, error) {
+	return "", fn(s)
+}
+
+func (s countingStore) Get(path string) (Value, bool, error) { return fakeReader(s.now).Get(path) }
+
+func (s countingStore) List(prefix string, texts bool, fn func(Value) error) error {
+	*s.lists++
+	return fakeReader(s.now).List(prefix, texts, fn)
+}
+
+func TestManySuspectsTakeFewRenderings(t *testing.T) {
+	t.Parallel()
+	const many, few = 60, 40
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }}{{ key (print "zone/" .Value) }}{{ end }}`)
+	store := countingStore{r.store, new(int)}
+	s := NewSource(store, r.o)
+	want := func(when string, backends int) {
+		t.Helper()
+		*store.lists = 0
+		_, _ = s.Render(t.Context())
+		if got := len(s.latest().Text); got != backends || *store.lists > few {
+			t.Fatalf("%s: %d backends after %d renderings, want %d after %d at most", when, got, *store.lists, backends, few)
+		}
+	}
+	store.leaseWith("/zone/here", "h")
+	want("at first", 0)
+	store.leaseWith("/web/typo", "nowhere")
+	for n := range many {
+		store.leaseWith(fmt.Sprint("/web/good", n), "here")
+	}
+	want("beside a typo", many)
+	for n := range many {
+		store.leaseWith(fmt.Sprint("/web/early", n), "there")
+		want("with one more that fails", many)
+	}
+	store.leaseWith("/web/new", "here")
+	want("behind all that fail", many+1)
+	store.leaseWith("/zone/there", "t")
+	_, _ = s.Render(t.Context())
+	want("when only the typo fails", 2*many+1)
 }

@@ -75,7 +75,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	defer cancel()
 	next, kept := &rendering{}, s.expiring.stillKept()
 	_, err = s.store.View(limited, func(now Reader) error {
-		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates})
+		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, map[string]Value{}})
 		return ctx.Err()
 	})
 	if err != nil {
@@ -101,6 +101,7 @@ type earlierReader struct {
 	store          archive
 	values         mirror.Values
 	templates      map[string]templateFile // of their edition
+	fetched        map[string]Value        // from the store so far, by path
 }
 
 var errNotKept = errors.New("the store does not have an earlier version any more")
@@ -141,19 +142,32 @@ func (r earlierReader) List(prefix string, texts bool, fn func(Value) error) err
 
 // read calls fn for each of the versions.
 func (r earlierReader) read(versions map[string]record.Version, fn func(Value) error) error {
-	missing := len(versions)
-	err := r.store.Fetch(r.ctx, versions, func(f mirror.File, content io.Reader) error {
-		if f.Version != versions[f.Path] {
+	missing := map[string]record.Version{}
+	for path, v := range versions {
+		value := r.fetched[path]
+		if value.Version != v {
+			missing[path] = v
+		} else if err := fn(value); err != nil {
+			return err
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	left := len(missing)
+	err := r.store.Fetch(r.ctx, missing, func(f mirror.File, content io.Reader) error {
+		if f.Version != missing[f.Path] {
 			return nil
 		}
 		text, err := io.ReadAll(io.LimitReader(content, MaxText+1))
 		if err != nil {
 			return err
 		}
-		missing--
-		return fn(Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)})
+		left--
+		r.fetched[f.Path] = Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)}
+		return fn(r.fetched[f.Path])
 	})
-	if err == nil && missing > 0 {
+	if err == nil && left > 0 {
 		return errNotKept
 	}
 	return err

@@ -114,9 +114,10 @@ type rendering struct {
 	added  []listedValue // those of them that have expired
 
 	// See broken.go.
-	failed  *rendering     // of the present template and values; nil: this one is of those
-	edition record.Version // with failed: that of this text
-	held    mirror.Values  // with failed: the present versions and deletes that this text lacks
+	failed   *rendering     // of the present template and values; nil: this one is of those
+	edition  record.Version // with failed: that of this text
+	held     mirror.Values  // with failed: the present versions and deletes that this text lacks
+	culprits []record.ID    // with failed: the writes with a TTL that cannot be rendered, in the order of their next tries
 }
 
 // failure returns why the present template and values give no text.
