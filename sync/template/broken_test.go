@@ -2,6 +2,7 @@ package template
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -271,4 +272,22 @@ func TestManySuspectsTakeFewRenderings(t *testing.T) {
 	store.leaseWith("/zone/there", "t")
 	_, _ = s.Render(t.Context())
 	want("when only the typo fails", 2*many+1)
+}
+
+func TestRenewalOfAValueThatStaysOutRendersNothing(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }}{{ parseInt .Value }}{{ end }}`)
+	r.store.leaseWith("/web/a", "1")
+	r.want("1", "")
+	r.store.leaseWith("/web/a", "1O")
+	s := NewSource(r.store, r.o)
+	_, _ = s.Render(t.Context())
+	s.latest().cursor = strings.Repeat("x", len(r.store.log))
+	r.store.renew("/web/a")
+	untouched := errors.New("the watch has passed the renewal")
+	_, err := s.changed(t.Context(), s.latest(), func(mirror.Change) error { return untouched })
+	if !errors.Is(err, untouched) || !s.expiring.renewed["/web/a"].IsZero() {
+		t.Errorf("got %v, and the earlier value was renewed at %v", err, s.expiring.renewed["/web/a"])
+	}
 }

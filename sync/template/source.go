@@ -423,7 +423,8 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				if renewal {
 					s.expiring.noteRenewal(c.Path)
 				}
-				concerned = concerned || uses && !renewal
+				staysOut := !c.Deleted && c.Version == r.held[c.Path]
+				concerned = concerned || uses && !renewal && !staysOut
 				lasting = lasting || uses && !c.Expiring
 				if concerned && !c.More {
 					last = c
