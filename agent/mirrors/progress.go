@@ -124,8 +124,8 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	}
 	const outOfDate = "its file is not up to date; syncagent status there says why"
 	switch {
-	case behind && one.template.AwaitsRepair(path, v):
-		s.Fault = outOfDate
+	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
+		s.Fault, s.Kind, s.Next = outOfDate, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read

@@ -555,3 +555,16 @@ func TestTemplateThatFailsOnlyOnTheFirstHostHoldsNoKeysElsewhere(t *testing.T) {
 		}
 	}, hostKind{template: true, second: true})
 }
+
+// The backend has had its turn on that host. The earlier write has not, and nobody must wait for a verdict on it.
+func TestHostThatCannotRenderAWriteIsNotTakenToTryIt(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.hosts[0].edit = `{{ if key "/app/logo" | regexMatch "new" }}{{ key "/nowhere" }}{{ end }}`
+		w.bootAllButLast()
+		w.write(map[string]string{"logo": "new"})
+		w.register("backend1", "good")
+		time.Sleep(simSettle)
+		w.wantCurrent(w.started()[1:]...)
+	}, hostKind{template: true}, hostKind{template: true, rollback: true, service: true})
+}
