@@ -323,7 +323,8 @@ func (n *simNode) checkDisk(patient bool) string {
 		}
 		return false
 	}
-	n.disk.rows.Scan(func(row memRow) bool { return look(fmt.Sprintf("row %q", row.key[:1]), row.value) })
+	rows := n.disk.rows.Copy() // mayHide opens a view, which would wait for this scan
+	rows.Scan(func(row memRow) bool { return look(fmt.Sprintf("row %q", row.key[:1]), row.value) })
 	if problem == "" {
 		problem = n.checkSegments()
 	}
