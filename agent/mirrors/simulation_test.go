@@ -156,6 +156,9 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 		kinds = append(kinds, kind)
 	}
 	w := worldOf(t, seed, kinds)
+	for _, h := range w.hosts { // half of the bad sites cannot even be rendered
+		h.edit = `{{ if key "/app/site" | regexMatch "bad[0-9]*[13579]$" }}{{ key "/nowhere" }}{{ end }}`
+	}
 	w.addBackends(seed, v)
 	w.dice = dice
 	w.bootAllButLast()
