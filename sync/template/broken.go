@@ -66,10 +66,12 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 		suspects = append(suspects, writesOf(taken)...)
 		next, taken = f.without(ctx, suspects)
 	}
+	next = f.admit(ctx, next, suspects, s.latest().culprits)
 	if next.err != nil {
+		failed.culprits = next.culprits
 		return failed
 	}
-	return f.admit(ctx, next, suspects, s.latest().culprits)
+	return next
 }
 
 // writesOf returns the writes of some versions, the oldest first.
@@ -106,8 +108,9 @@ type fallback struct {
 	fetched map[string]Value
 }
 
-// admit adds to a text without the suspects those of them that can be rendered. The culprits of the last text come last, and not all of them
-// are tried, so that the work grows with the new writes only.
+// admit adds to a rendering without the suspects those of them that can be rendered. That rendering may have failed, for a template may
+// need one of them, as safeLs does. The culprits of the last rendering come last, and not all of them are tried, so that the work grows with
+// the new writes only.
 func (f *fallback) admit(ctx context.Context, next *rendering, suspects, culprits []record.ID) *rendering {
 	fresh := except(suspects, culprits)
 	gone := except(culprits, suspects)

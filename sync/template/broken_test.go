@@ -291,3 +291,20 @@ func TestRenewalOfAValueThatStaysOutRendersNothing(t *testing.T) {
 		t.Errorf("got %v, and the earlier value was renewed at %v", err, s.expiring.renewed["/web/a"])
 	}
 }
+
+func TestBackendEntersAListThatCannotBeRenderedEmpty(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ range safeLs "web" }} {{ parseInt .Value }}{{ end }}`)
+	r.store.leaseWith("/web/a", "1")
+	r.want(" 1", "")
+	r.store.leaseWith("/web/typo", "2O")
+	delete(r.store.now, "/web/a") // it expires
+	s := NewSource(r.store, r.o)
+	_, _ = s.Render(t.Context())
+	if last := s.latest(); last.err == nil || len(last.culprits) != 1 {
+		t.Fatalf("got %q, %v and %d culprits; want no text and one culprit", last.Text, last.err, len(last.culprits))
+	}
+	r.store.leaseWith("/web/b", "3")
+	r.want(" 3", "parseInt")
+}

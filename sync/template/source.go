@@ -117,7 +117,7 @@ type rendering struct {
 	failed   *rendering     // of the present template and values; nil: this one is of those
 	edition  record.Version // with failed: that of this text
 	held     mirror.Values  // with failed: the present versions and deletes that this text lacks
-	culprits []record.ID    // with failed: the writes with a TTL that cannot be rendered, in the order of their next tries
+	culprits []record.ID    // with a failure: the writes with a TTL that cannot be rendered, in the order of their next tries
 }
 
 // failure returns why the present template and values give no text.
