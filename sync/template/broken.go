@@ -108,9 +108,10 @@ type fallback struct {
 	fetched map[string]Value
 }
 
-// admit adds to a rendering without the suspects those of them that can be rendered. That rendering may have failed, for a template may
-// need one of them, as safeLs does. The culprits of the last rendering come last, and not all of them are tried, so that the work grows with
-// the new writes only.
+// admit starts from a rendering that lacks all suspects, and adds those that can be rendered. It may start from a failure: safeLs, for
+// instance, fails until the first backend is added.
+//
+// Known culprits come last, and only some of them are tried again. So the work grows with the new writes only.
 func (f *fallback) admit(ctx context.Context, next *rendering, suspects, culprits []record.ID) *rendering {
 	fresh := except(suspects, culprits)
 	gone := except(culprits, suspects)
