@@ -134,7 +134,7 @@ func fails(state string) bool {
 
 // verdicts returns what --wait would learn from the host about the values that the store shows.
 func (h *simHost) verdicts() (text string) {
-	time.Sleep(time.Nanosecond) // else what a service has told a gate in this very instant would pass for its answer
+	time.Sleep(time.Nanosecond) // the question must be later than the last answers of services, or they are not asked again
 	snap, err := h.w.store.Snapshot()
 	h.w.must(err)
 	defer snap.Close()
