@@ -184,9 +184,9 @@ func testKilledAnywhere(t *testing.T, kills int, kind string) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(foreign), 0o755), os.WriteFile(foreign, []byte(content("me", 0, 0)), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	stop := watchWhole(t, dir)
+	t.Cleanup(watchWhole(t, dir))
 	if kind == "swapping" {
-		stop = watchStates(t, dir)
+		t.Cleanup(watchStates(t, dir))
 	}
 	interrupted := 0
 	for n := range kills {
@@ -219,7 +219,6 @@ func testKilledAnywhere(t *testing.T, kills int, kind string) {
 			t.Fatalf("seed %d, kill %d: the trigger last saw %.20q, want %.20q (%v)", seed, n, saw, want["step"], err)
 		}
 	}
-	stop()
 	t.Logf("%d of %d kills were between staging and outcome", interrupted, kills)
 }
 
