@@ -13,7 +13,8 @@ import (
 // a value. Backends still come and go: the text is made of the template of the last text, the present values with a TTL, and the other
 // values of the last text. These wait, for they may be the fault or belong to it. The file carries the error as mirror.File.Fault.
 //
-// If that fails too, the new writes with a TTL are suspects. They are added in groups, and those stay out that cannot be rendered.
+// If that fails too, the new writes with a TTL are suspects. They are added in groups, and those stay out that cannot be rendered: the
+// culprits.
 
 const (
 	// retriedCulprits is how many of the writes that stay out may fail again in one rendering. They take turns: another value may repair one.
@@ -31,7 +32,7 @@ func (s *Source) AwaitsRepair(path string, v record.Version) bool {
 	}
 	met, held := last.held[path]
 	if _, inText := last.Used.Version(path); !inText {
-		met, held = last.failed.Used.Version(path)
+		met, held = last.tried.Version(path)
 	}
 	return held && met.Compare(v) >= 0
 }
@@ -84,15 +85,6 @@ func writesOf(versions []record.Version) []record.ID {
 	return slices.Compact(writes)
 }
 
-// except returns the writes that are not among the others, in their order.
-func except(writes, others []record.ID) []record.ID {
-	among := make(map[record.ID]bool, len(others))
-	for _, w := range others {
-		among[w] = true
-	}
-	return slices.DeleteFunc(slices.Clone(writes), func(w record.ID) bool { return among[w] })
-}
-
 // fallback makes texts on top of the last one, from one state of the store.
 type fallback struct {
 	source     *Source
@@ -112,25 +104,26 @@ type fallback struct {
 // instance, fails until the first backend is added.
 //
 // Known culprits come last, and only some of them are tried again. So the work grows with the new writes only.
-func (f *fallback) admit(ctx context.Context, next *rendering, suspects, culprits []record.ID) *rendering {
-	fresh := except(suspects, culprits)
-	gone := except(culprits, suspects)
-	untried := slices.Concat(fresh, except(culprits, gone))
+func (f *fallback) admit(ctx context.Context, next *rendering, suspects []record.ID, known []culprit) *rendering {
+	fresh, old := queueSuspects(f.store, suspects, known)
+	untried := slices.Concat(fresh, old)
 	group, mayFail := max(len(fresh), 1), len(fresh)+retriedCulprits
-	var out []record.ID
+	var out []culprit
 	for end := time.Now().Add(maxAdmitting); len(untried) > 0 && len(out) < mayFail && time.Now().Before(end); {
 		group = min(group, len(untried))
-		with, _ := f.without(ctx, slices.Concat(out, untried[group:]))
+		with, _ := f.without(ctx, writesOfCulprits(out, untried[group:]))
 		switch {
 		case with.err == nil:
 			next, untried, group = with, untried[group:], 2*group
 		case group > 1:
 			group /= 2
 		default:
-			out, untried = append(out, untried[0]), untried[1:]
+			failing := culprit{write: untried[0].write, read: with.readBeyond(&next.Used)}
+			out, untried = append(out, failing), untried[1:]
 		}
 	}
-	next.culprits = slices.Concat(except(untried, fresh), out)
+	waiting := min(len(untried), len(old)) // the fresh ones among the untried are fresh next time, too
+	next.culprits = slices.Concat(untried[len(untried)-waiting:], out)
 	return next
 }
 

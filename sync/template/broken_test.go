@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -307,4 +308,40 @@ func TestBackendEntersAListThatCannotBeRenderedEmpty(t *testing.T) {
 	}
 	r.store.leaseWith("/web/b", "3")
 	r.want(" 3", "parseInt")
+}
+
+func TestValueThatRepairsOneOfManyCulpritsIsUsed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, reads, below string }{
+		{name: "key", reads: `{{ key (print "zone/" .Value) | parseInt }}`},
+		{name: "list", reads: `{{ range safeLs (print "zone/" .Value) }}{{ parseInt .Value }}{{ end }}`, below: "/n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			const culprits = 10 * retriedCulprits
+			r := newRestarted(t, false)
+			r.edit(`[{{ range ls "web" }}` + c.reads + `{{ end }}]`)
+			r.want("[]", "")
+			for n := range culprits {
+				r.store.leaseWith(fmt.Sprint("/web/", n), fmt.Sprint(n))
+			}
+			s := NewSource(r.store, r.o)
+			_, _ = s.Render(t.Context())
+			path := fmt.Sprint("/zone/", culprits/2, c.below)
+			watched := slices.ContainsFunc(s.UsedPaths(), func(prefix string) bool { return record.Covers(prefix, path) })
+			if _, _, uses := s.Uses(path); !uses || !watched {
+				t.Fatalf("%s is used: %v, watched: %v", path, uses, watched)
+			}
+			for _, put := range []struct{ value, text string }{{"typo", "[]"}, {"7", "[7]"}} {
+				r.store.write(path, put.value)
+				v := r.store.now[path].Version
+				early := s.AwaitsRepair(path, v)
+				_, _ = s.Render(t.Context())
+				text, awaits := string(s.latest().Text), s.AwaitsRepair(path, v)
+				if early || text != put.text || awaits != (put.value == "typo") {
+					t.Fatalf("%q gives %q; it awaits a repair: %v, and before it was rendered: %v", put.value, text, awaits, early)
+				}
+			}
+		})
+	}
 }

@@ -117,7 +117,8 @@ type rendering struct {
 	failed   *rendering     // of the present template and values; nil: this one is of those
 	edition  record.Version // with failed: that of this text
 	held     mirror.Values  // with failed: the present versions and deletes that this text lacks
-	culprits []record.ID    // with a failure: the writes with a TTL that cannot be rendered, in the order of their next tries
+	culprits []culprit      // with a failure: in the order of their next tries
+	tried    Used           // see readByFailures
 }
 
 // failure returns why the present template and values give no text.
@@ -128,11 +129,11 @@ func (r *rendering) failure() error {
 	return r.err
 }
 
-// version is Used.Version. A path that only the failed rendering reads counts, too, and the text has no version of it.
+// version is Used.Version. A path that only failed renderings have read counts, too, and the text has no version of it.
 func (r *rendering) version(path string) (v record.Version, uses bool) {
 	v, uses = r.Used.Version(path)
-	if !uses && r.failed != nil {
-		_, uses = r.failed.Used.Version(path)
+	if !uses {
+		_, uses = r.tried.Version(path)
 	}
 	return v, uses
 }
@@ -177,8 +178,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		return nil, err
 	}
 	next.paths, next.latest = next.Used.paths(), next.Used.latest()
-	if next.failed != nil {
-		next.paths = outermost(append(next.paths, next.failed.Used.paths()...))
+	if next.failure() != nil {
+		next.tried = next.readByFailures()
+		next.paths = outermost(append(next.paths, next.tried.paths()...))
 	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
@@ -423,7 +425,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				if renewal {
 					s.expiring.noteRenewal(c.Path)
 				}
-				staysOut := !c.Deleted && c.Version == r.held[c.Path]
+				staysOut := !c.Deleted && (c.Version == r.held[c.Path] || c.Version == r.tried.versions[c.Path])
 				concerned = concerned || uses && !renewal && !staysOut
 				lasting = lasting || uses && !c.Expiring
 				if concerned && !c.More {
