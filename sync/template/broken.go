@@ -1,8 +1,10 @@
 package template
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -73,6 +75,33 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 		return failed
 	}
 	return next
+}
+
+// addUnreached adds the present versions of what the last text has read, and a failed rendering has not reached. The file still depends on
+// them, so a wait for one of them must not pass over this host. What cannot be read counts as absent.
+func (u *Used) addUnreached(store Reader, had mirror.Values) {
+	add := func(v Value) error {
+		if len(u.versions) >= maxValues {
+			return errTooLarge
+		}
+		u.versions[v.Path] = v.Version
+		return nil
+	}
+	for key := range had {
+		prefix, isList := strings.CutSuffix(key, "/")
+		prefix = cmp.Or(prefix, "/")
+		if isList && !u.listed(prefix) {
+			u.prefixes[prefix] = struct{}{}
+			_ = store.List(prefix, false, add)
+		}
+	}
+	for path := range had {
+		_, reached := u.Version(path)
+		if !reached && !strings.HasSuffix(path, "/") {
+			v, _, _ := store.Get(path)
+			u.versions[path] = v.Version
+		}
+	}
 }
 
 // writesOf returns the writes of some versions, the oldest first.

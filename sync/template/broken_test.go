@@ -345,3 +345,26 @@ func TestValueThatRepairsOneOfManyCulpritsIsUsed(t *testing.T) {
 		})
 	}
 }
+
+func TestFileWithoutATextStillUsesWhatTheFailureDidNotReach(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ keyOrDefault "n" "x" | parseInt }}` + backends)
+	r.store.write("/max", "2")
+	r.store.leaseWith("/n", "1")
+	r.want("1[2:]", "")
+	delete(r.store.now, "/n") // it expires
+	r.store.write("/max", "3", "/web/a", "A", "/other", "O")
+	s := NewSource(r.store, r.o)
+	if _, _ = s.Render(t.Context()); s.latest().err == nil {
+		t.Fatalf("got the text %q, want none", s.latest().Text)
+	}
+	for _, path := range []string{"/max", "/web/a"} {
+		if used, _, uses := s.Uses(path); !uses || used != r.store.now[path].Version {
+			t.Errorf("%s is used: %v, in version %v", path, uses, used)
+		}
+	}
+	if got, want := s.UsedPaths(), []string{"/max", "/n", "/web"}; !slices.Equal(got, want) {
+		t.Errorf("it uses %v, want %v", got, want)
+	}
+}

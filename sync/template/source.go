@@ -154,6 +154,9 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 		if next.err != nil {
 			next = s.beforeFailure(limited, r, candidates, next)
 		}
+		if next.err != nil && !s.o.Once {
+			next.Used.addUnreached(r, s.remembered())
+		}
 		return ctx.Err()
 	})
 	if err != nil {
