@@ -30,7 +30,7 @@ func (s *cachingSource) View(ctx context.Context, fn func(template.Reader) error
 	if err := s.view(ctx, cache, fn); err != nil {
 		return "", err
 	}
-	cursor = cache.cursor
+	cursor, cache.denied = cache.cursor, nil
 	s.kept.Store(cache)
 	return cursor, nil
 }
@@ -40,6 +40,13 @@ type valueCache struct {
 	cursor string
 	values map[string]template.Value // by path; a zero version says that there is no value
 	lists  map[listing][]template.Value
+	denied map[read]error // in this View: a right may come back without a change of any value
+}
+
+// read is a call of template.Reader: List if list is set, else Get.
+type read struct {
+	path string
+	list bool
 }
 
 // listing is a call of template.Reader.List. Its values are kept in ascending order of their paths.
@@ -117,10 +124,13 @@ func (c *valueCache) setIn(l listing, v template.Value) (changed bool) {
 }
 
 // render calls fn with a reader of the cache, which asks the agent for what the cache lacks. Afterwards the cache has exactly what fn
-// has read. Complete is false if a read failed: nothing tells whether it would still fail in a later state.
+// has read. Complete is false if a read failed, other than by a denial: nothing tells whether it would still fail in a later state.
 func (c *valueCache) render(agent *reader, fn func(template.Reader) error) (asked, complete bool, err error) {
 	r := &cacheReader{agent: agent, old: *c, cache: c}
 	c.values, c.lists = map[string]template.Value{}, map[listing][]template.Value{}
+	if c.denied == nil {
+		c.denied = map[read]error{}
+	}
 	err = fn(r)
 	return r.asked, !r.failed, err
 }
@@ -141,10 +151,11 @@ func (r *cacheReader) Get(path string) (v template.Value, there bool, err error)
 		v, ok = r.old.values[path]
 	}
 	if !ok {
-		r.asked = true
-		v, _, err = r.agent.Get(path)
+		err = r.ask(read{path: path}, func() (err error) {
+			v, _, err = r.agent.Get(path)
+			return err
+		})
 		if err != nil {
-			r.failed = true
 			return v, false, err
 		}
 		v.Path = path
@@ -161,7 +172,7 @@ func (r *cacheReader) List(prefix string, texts bool, fn func(template.Value) er
 		list, ok = r.old.lists[l]
 	}
 	if !ok {
-		return r.ask(l, fn)
+		return r.ask(read{path: prefix, list: true}, func() error { return r.listAnew(l, fn) })
 	}
 	r.cache.lists[l] = list
 	for _, v := range list {
@@ -172,16 +183,30 @@ func (r *cacheReader) List(prefix string, texts bool, fn func(template.Value) er
 	return nil
 }
 
-// ask lists what the cache lacks. Fn sees each value before it is kept, so the limits of a template bound the cache, too.
-func (r *cacheReader) ask(l listing, fn func(template.Value) error) error {
+// ask makes a call to the agent, unless that has denied it already. A denial is an answer like a value: otherwise one backend that names
+// a forbidden path would keep a template from ever seeing one state of values that change.
+func (r *cacheReader) ask(what read, call func() error) error {
+	if err := r.cache.denied[what]; err != nil {
+		return err
+	}
 	r.asked = true
+	err := call()
+	if codeOf(err) == api.CodeDenied {
+		r.cache.denied[what] = err
+	} else if err != nil {
+		r.failed = true
+	}
+	return err
+}
+
+// listAnew lists what the cache lacks. Fn sees each value before it is kept, so the limits of a template bound the cache, too.
+func (r *cacheReader) listAnew(l listing, fn func(template.Value) error) error {
 	var list []template.Value
 	err := r.agent.List(l.prefix, l.texts, func(v template.Value) error {
 		list = append(list, v)
 		return fn(v)
 	})
 	if err != nil {
-		r.failed = true
 		return err
 	}
 	slices.SortFunc(list, func(a, b template.Value) int { return byPath(a, b.Path) })

@@ -147,3 +147,51 @@ func TestG5_TemplateOfAServiceReadsOneState(t *testing.T) {
 		t.Errorf("a is %q, b is %q: %v", a.Text, b.Text, err)
 	}
 }
+
+// denyingStore denies the values and lists at /secret, as the API does for a service. In the agent they are absent.
+type denyingStore struct{ kv.Store }
+
+func (s denyingStore) Snapshot() (kv.Snapshot, error) {
+	n, err := s.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return denyingView{n.(*staging.View)}, nil
+}
+
+type denyingView struct{ *staging.View }
+
+func (n denyingView) Get(path string, value bool) (crdtstore.Item, error) {
+	if path == "/secret" {
+		return crdtstore.Item{}, crdtstore.ErrDenied
+	}
+	return n.View.Get(path, value)
+}
+
+func (n denyingView) List(prefix string, values bool, fn func(crdtstore.Item) error) error {
+	if prefix == "/secret" {
+		return crdtstore.ErrDenied
+	}
+	return n.View.List(prefix, values, fn)
+}
+
+func TestTemplateOfAServiceEndsBesideADeniedRead(t *testing.T) {
+	_, store := ownStore(t, "me / rw")
+	awaitJudged(t, store)
+	s := Source{direct: kv.NewDirect(denyingStore{staging.New(store, record.PublicKey{}, func() bool { return true }, nil).Files()})}
+	renderings := 0
+	err := s.viewOverHTTP(t.Context(), &valueCache{}, func(r template.Reader) error {
+		_, _, ofGet := r.Get("/secret")
+		ofList := r.List("/secret", true, func(template.Value) error { return nil })
+		if ofGet == nil || ofList == nil {
+			t.Errorf("got %v and %v, want two denials", ofGet, ofList)
+		}
+		_, _, err := r.Get("/busy")
+		renderings++
+		write(t, store, crdtstore.Op{Path: "/busy", Value: fmt.Append(nil, renderings)})
+		return err
+	})
+	if err != nil || renderings != 2 {
+		t.Errorf("%d renderings, want 2: %v", renderings, err)
+	}
+}
