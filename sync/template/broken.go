@@ -170,6 +170,12 @@ func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *ren
 	} else {
 		earlier.templates = f.good.Files
 	}
+	hold := func(st valueStep) { earlier.values[st.path], next.held[st.path] = st.from, st.by }
+	for _, st := range f.steps { // those of earlier tries: this saves a round with all suspects in the text
+		if waits[st.by.Write] && !st.by.IsZero() {
+			hold(st)
+		}
+	}
 	for { // each round holds more values
 		earlier.keepingReader = newKeepingReader(f.store, f.candidates)
 		next.Result, next.err = s.from(ctx, earlier)
@@ -184,7 +190,7 @@ func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *ren
 		taken = nil
 		for _, st := range steps {
 			if waits[st.by.Write] {
-				earlier.values[st.path], next.held[st.path] = st.from, st.by
+				hold(st)
 			} else {
 				taken = append(taken, st.by)
 			}

@@ -244,7 +244,7 @@ func (s countingStore) List(prefix string, texts bool, fn func(Value) error) err
 
 func TestManySuspectsTakeFewRenderings(t *testing.T) {
 	t.Parallel()
-	const many, few = 60, 40
+	const many, few = 60, 20
 	r := newRestarted(t, false)
 	r.edit(`{{ range ls "web" }}{{ key (print "zone/" .Value) }}{{ end }}`)
 	store := countingStore{r.store, new(int)}
