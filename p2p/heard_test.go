@@ -18,7 +18,8 @@ func TestMemberIsHeardOnlyByAnAnswer(t *testing.T) {
 		if heard().After(since) {
 			t.Fatal("it counts as heard by digests that nobody asked for")
 		}
-		b.put([]byte("v"), "/x") // no gossip brings it
+		b.put([]byte("v"), "/x")         // no gossip brings it
+		time.Sleep(2 * time.Millisecond) // virtual time: a sync may have begun in the instant of the put, and before it
 		since = time.Now()
 		a.node.Hear(record.PublicKey{1}) // no member
 		a.node.Hear(b.self)
