@@ -183,6 +183,9 @@ func (q question) concerns(f *fileState) bool {
 	if !f.FaultOf.IsZero() {
 		return f.FaultOf.Compare(cmp.Or(q.Version, q.plan)) >= 0
 	}
+	if f.Kind == progress.FaultRemoval { // if there is a value again, the mirror has not seen it yet
+		return !q.visible
+	}
 	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
 	return !ofRemoval || !q.rollouts || !q.visible
 }

@@ -68,6 +68,21 @@ func TestWaitSucceedsOnlyWithARecordedPass(t *testing.T) {
 	}
 }
 
+func TestHeldRemovalDoesNotFailTheValueThatRestoresIt(t *testing.T) {
+	t.Parallel()
+	own := fileState{mirrored: true, Progress: mirror.Progress{Version: at(1), Fault: "held", Kind: progress.FaultRemoval}}
+	sent := fileStateOf(own.message(&apiv1.MirrorQuestion{}), &state{}, time.Now())
+	for _, restored := range []bool{false, true} {
+		q := question{PathVersion: progress.PathVersion{Path: "/p/a", Version: at(2)}, shown: at(2), visible: restored}
+		for _, f := range []fileState{own, sent} {
+			got := stageOf(&namedFile{fileState: f}, q)
+			if got.Stage != progress.StageNone || (got.Fault == "") != restored {
+				t.Errorf("restored %v: %+v", restored, got)
+			}
+		}
+	}
+}
+
 // twin is a report of a mirror with the directory /pod/certs.
 func twin(process, journal, volume, boot string) *apiv1.ReportMirrorRequest {
 	r := report("/pod/certs", "pull")

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -154,6 +155,9 @@ func TestMassRemovalIsHeld(t *testing.T) {
 	}
 	if s := m.Status(); s.State != StateHeld || s.Pending != 30 {
 		t.Errorf("status %+v", s)
+	}
+	if p, _ := m.Progress("/p/f0"); p.Kind != progress.FaultRemoval {
+		t.Errorf("progress %+v", p)
 	}
 	if got := b.files(); len(got) != 31 {
 		t.Errorf("%d files, want 31", len(got))

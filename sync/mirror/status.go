@@ -118,7 +118,7 @@ func (s *session) pathFaults() map[string]pathFault {
 		faults[p] = pathFault{reason: why}
 	}
 	for p := range s.held {
-		faults[p] = pathFault{reason: "its removal is held, with too many others"}
+		faults[p] = pathFault{reason: "its removal is held, with too many others", kind: progress.FaultRemoval}
 	}
 	for p := range now.Pending.Waiting() {
 		if now.Pending.Decision.Held {
