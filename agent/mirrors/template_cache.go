@@ -124,7 +124,7 @@ func (c *valueCache) setIn(l listing, v template.Value) (changed bool) {
 }
 
 // render calls fn with a reader of the cache, which asks the agent for what the cache lacks. Afterwards the cache has exactly what fn
-// has read. Complete is false if a read failed, other than by a denial: nothing tells whether it would still fail in a later state.
+// has read. Complete is false if a read failed, because it may succeed in a later state. A denial counts as an answer.
 func (c *valueCache) render(agent *reader, fn func(template.Reader) error) (asked, complete bool, err error) {
 	r := &cacheReader{agent: agent, old: *c, cache: c}
 	c.values, c.lists = map[string]template.Value{}, map[listing][]template.Value{}

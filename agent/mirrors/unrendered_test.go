@@ -32,7 +32,7 @@ func TestG14_WriteThatCannotBeRenderedIsHeldByAllMirrors(t *testing.T) {
 	}, hostKind{template: true, second: true}, hostKind{template: true, rollback: true, service: true, second: true})
 }
 
-// The other hosts can take all of the write, and would wait for the first one for ever.
+// Only the first host fails to render the write. The others must not wait for it for ever.
 func TestTemplateThatFailsOnlyOnTheFirstHostHoldsNoKeysElsewhere(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {

@@ -171,7 +171,7 @@ func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *ren
 		earlier.templates = f.good.Files
 	}
 	hold := func(st valueStep) { earlier.values[st.path], next.held[st.path] = st.from, st.by }
-	for _, st := range f.steps { // those of earlier tries: this saves a round with all suspects in the text
+	for _, st := range f.steps { // earlier tries have found these, so no round has to find them again
 		if waits[st.by.Write] && !st.by.IsZero() {
 			hold(st)
 		}

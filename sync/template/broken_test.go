@@ -320,8 +320,9 @@ func TestValueThatRepairsOneOfManyCulpritsIsUsed(t *testing.T) {
 			t.Parallel()
 			const culprits = 10 * retriedCulprits
 			r := newRestarted(t, false)
-			r.edit(`[{{ range ls "web" }}` + c.reads + `{{ end }}]`)
+			r.edit(`[{{ range ls "web" }}{{ $zone := parseInt .Value }}` + c.reads + `{{ end }}]`)
 			r.want("[]", "")
+			r.store.leaseWith("/web/-first", "typo") // a rendering with all backends ends here
 			for n := range culprits {
 				r.store.leaseWith(fmt.Sprint("/web/", n), fmt.Sprint(n))
 			}
