@@ -184,6 +184,41 @@ func TestLane(t *testing.T) {
 	}
 }
 
+// TestSlowRivalHasToWinTwiceInARow: a transfer that pauses behind other traffic loses one race, although this host's line is full.
+func TestSlowRivalHasToWinTwiceInARow(t *testing.T) {
+	const perSecond, wins, loses = 4000, 15_000, 5000
+	for name, c := range map[string]struct {
+		rivals []float64
+		passed bool
+	}{
+		"once":            {[]float64{wins, loses}, false},
+		"now and then":    {[]float64{wins, loses, wins, 0}, false},
+		"twice in a row":  {[]float64{wins, wins}, true},
+		"after a failure": {[]float64{wins, 0, wins, wins}, true},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			var lane Lane
+			waiting(t, &lane, perSecond)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var raced []time.Time
+			passed := lane.Wait(ctx, func(context.Context, []*Line) float64 {
+				raced = append(raced, time.Now())
+				if len(raced) == len(c.rivals) {
+					cancel()
+				}
+				return c.rivals[len(raced)-1]
+			})
+			if passed != c.passed || len(raced) != len(c.rivals) {
+				t.Fatalf("%s: passed %t after %d races", name, passed, len(raced))
+			}
+			if rest := raced[1].Sub(raced[0]); rest < raceTime || rest > raceTime+CheckEvery {
+				t.Errorf("%s: the second race came after %s", name, rest)
+			}
+		})
+	}
+}
+
 func TestRacesTakeATenthOfAFullLine(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const perSecond, seconds = 4000, 240

@@ -23,6 +23,7 @@ const (
 
 	raceTime   = 2 * time.Second // for the other peer
 	raceMargin = 3               // times as fast as the slow transfers, and it wins
+	raceClear  = 48 << 10        // bytes a second from which one win is enough
 	raceShare  = 10              // races take one part in so many of a full line
 	raceMost   = time.Minute     // between two races
 )
@@ -40,10 +41,14 @@ const NoRival = -1
 // data twice, and ending the transfer would waste what is queued for it. If it is slow because of its peer, it must not hold up the
 // others. A race tells which: a few packets from another peer come much faster only if this host's line has room. Then the slow
 // transfers are passed: they continue, and no longer hold the lane.
+//
+// A rival that is slow itself has to win twice in a row. This host's line may be full of other things, such as the gossip that
+// announced the data, and a transfer that has lost packets behind them pauses for a second or two.
 type Lane struct {
 	mu       sync.Mutex // taken before the lock of a Transfer
 	holders  map[*Transfer]struct{}
 	nextRace time.Time
+	outrun   []*Transfer // by a slow rival, in the last race
 }
 
 // Transfer is one sync, or one run of requests for entries or chunks.
@@ -174,18 +179,34 @@ func (l *Lane) Check(ctx context.Context, race Race) (free bool) {
 	defer cancel()
 	other := race(ctx, lines)
 	_, after := linesOf(slow)
-	won := other > raceMargin*max(rate, after)
-	if won {
-		for _, t := range slow {
-			t.End()
-		}
+	if !l.noteRace(slow, max(rate, after), other) {
+		return false
 	}
-	if won || other == NoRival { // the line has room for races
-		l.mu.Lock()
-		defer l.mu.Unlock()
+	for _, t := range slow {
+		t.End()
+	}
+	return true
+}
+
+// noteRace takes the rates of the slow transfers and of their rival, and reports whether the transfers are to be passed.
+func (l *Lane) noteRace(slow []*Transfer, rate, rival float64) (passed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	firstTime := slices.ContainsFunc(slow, func(t *Transfer) bool { return !slices.Contains(l.outrun, t) })
+	l.outrun = nil
+	switch {
+	case rival == NoRival:
 		l.nextRace = time.Time{}
+		return false
+	case rival <= raceMargin*rate:
+		return false
+	case rival < raceClear && firstTime:
+		l.outrun, l.nextRace = slow, time.Now().Add(raceTime)
+		return false
+	default: // the line has room, also for races
+		l.nextRace = time.Time{}
+		return true
 	}
-	return won
 }
 
 // Wait returns true when no slow transfer holds the lane, or false when ctx ends.
