@@ -58,14 +58,21 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	var has acl.Op
 	rules := []map[string]any{}
-	text := ""
+	text, tooWeak := "", ""
 	for _, r := range now.Rules {
 		op := acl.Op(r.GetOperations())
 		has |= op
 		rules = append(rules, map[string]any{"line": r.GetLine(), "who": r.GetSubject(), "path": r.GetPath(), "operation": op.String()})
 		text += fmt.Sprintf("line %d: %s %s %s\n", r.GetLine(), r.GetSubject(), r.GetPath(), op)
+		tooWeak += fmt.Sprintf("line %d allows only %s: %s %s %[2]s\n", r.GetLine(), op, r.GetSubject(), r.GetPath())
 	}
 	allowed := want&^has == 0
+	// Above a refusal, a rule reads like a grant, so a terminal gets it among the hints. Scripts read it from standard output.
+	if allowed || env.JSON() || !env.Stdout.IsTerminal() {
+		tooWeak = ""
+	} else {
+		text = ""
+	}
 	env.Show(map[string]any{"allowed": allowed, "rules": rules}, func() { fmt.Fprint(env.Stdout, text) })
 	if allowed {
 		return nil
@@ -74,5 +81,5 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	if out {
 		return denied.WithHint("this key is revoked, retired or removed, so no rule applies to it")
 	}
-	return denied.WithHint("a rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", who, path, word)
+	return denied.WithHint("%sa rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", tooWeak, who, path, word)
 }
