@@ -8,7 +8,7 @@ func TestManual(t *testing.T) {
 	r := network(t, 2, 2)
 	r.read("docs/import-export.md",
 		example{begins: "syncagent import ./data", on: "web1", before: "web1: mkdir data; echo 1 >data/a", then: "web2: syncagent get /data/a | grep 1"},
-		example{begins: "git archive", except: "test/hosts/certificates_test.go has links of certbot; git is not on these hosts"},
+		example{begins: "git archive", except: "test/hosts/certificates_test.go has links of certbot; git is not on these hosts, so examples.txtar types that line"},
 		example{begins: "consul kv export", except: "cmd/syncagent/testdata has what these programs print"},
 		example{begins: "syncagent export /certs", on: "web1", before: "web1: echo key | syncagent put /certs/web/tls.key -", with: map[string]string{"ssh other tar -x": "tar -t"}, then: "web1: grep key certs/web/tls.key; test -s certs.tar.gz; test -s certs.jsonl"},
 	)
