@@ -3,6 +3,7 @@ package template
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -63,6 +64,11 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 		source: s, store: store, history: history, candidates: candidates, failed: failed, good: good, had: s.remembered(),
 		steps: map[string]valueStep{}, fetched: map[string]Value{},
 	}
+	for path, value := range s.latest().fetched { // the history may have dropped them since: it keeps few versions of a busy path
+		if f.had[path] == value.Version {
+			f.fetched[path] = value
+		}
+	}
 	var suspects []record.ID
 	next, taken := f.without(ctx, nil)
 	for next.err != nil && len(taken) > 0 { // each round has more suspects
@@ -72,8 +78,9 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 	next = f.admit(ctx, next, suspects, s.latest().culprits)
 	if next.err != nil {
 		failed.culprits = next.culprits
-		return failed
+		next = failed
 	}
+	next.fetched = f.fetched
 	return next
 }
 
@@ -204,7 +211,7 @@ func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *ren
 // valueStep leads from a value of the last text to the present one.
 type valueStep struct {
 	path  string
-	from  record.Version // zero: there was no value, or it has expired or was revoked
+	from  record.Version // zero: there was no value, or it has expired, was dropped or was revoked
 	to    record.Version // zero: there is no value
 	by    record.Version // the present version, or the delete; zero: the step may not wait
 	lasts bool           // it puts or deletes a value without a TTL, so its whole write waits
@@ -256,6 +263,10 @@ func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) er
 	if err != nil {
 		return err
 	}
+	dropped, err := f.droppedOf(ctx, before, ended)
+	if err != nil {
+		return err
+	}
 	for path, v := range now {
 		was, until := before[path], ended[path].Expires
 		st := valueStep{path: path, from: was, to: v, by: v, lasts: begun[path].Expires.IsZero()}
@@ -263,7 +274,7 @@ func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) er
 			st.by, st.lasts = ended[path].Deleted, until.IsZero()
 		}
 		expired := !until.IsZero() && !until.After(time.Now())
-		if expired || causes[path] == mirror.Revoked {
+		if expired || dropped[path] || causes[path] == mirror.Revoked {
 			st.from = record.Version{}
 		}
 		if !mayWait(causes[path], was, v) {
@@ -272,6 +283,26 @@ func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) er
 		f.steps[path] = st
 	}
 	return nil
+}
+
+// droppedOf returns the paths of the versions with a TTL that cannot be read any more. They expire early, or no text could be made until
+// they do.
+func (f *fallback) droppedOf(ctx context.Context, versions mirror.Values, lifetimes map[string]mirror.Lifetime) (map[string]bool, error) {
+	leased, dropped := map[string]record.Version{}, map[string]bool{}
+	for path, l := range lifetimes {
+		if l.Expires.After(time.Now()) {
+			leased[path], dropped[path] = versions[path], true
+		}
+	}
+	earlier := earlierReader{ctx: ctx, store: f.history, fetched: f.fetched}
+	err := earlier.read(leased, func(v Value) error {
+		delete(dropped, v.Path)
+		return nil
+	})
+	if errors.Is(err, errNotKept) {
+		err = nil
+	}
+	return dropped, err
 }
 
 // mayWait reports whether the step between two versions may be held. As behind a refused change, rollouts and revocations are not.

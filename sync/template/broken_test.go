@@ -15,7 +15,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// historyStore has all earlier versions. Like an agent, it answers other calls during a View.
+// historyStore has earlier versions. Like an agent, it answers other calls during a View.
 type historyStore struct{ *fakeStore }
 
 func (s historyStore) View(_ context.Context, fn func(Reader) error) (string, error) {
@@ -24,7 +24,11 @@ func (s historyStore) View(_ context.Context, fn func(Reader) error) (string, er
 
 func (s historyStore) Fetch(_ context.Context, versions map[string]record.Version, fn func(mirror.File, io.Reader) error) error {
 	for path, v := range versions {
-		if err := fn(mirror.File{Path: path, Version: v}, strings.NewReader(s.past[pathVersion{path, v}].Text)); err != nil {
+		text := s.past[pathVersion{path, v}].Text
+		if text == "" { // it was dropped
+			continue
+		}
+		if err := fn(mirror.File{Path: path, Version: v}, strings.NewReader(text)); err != nil {
 			return err
 		}
 	}
@@ -368,4 +372,25 @@ func TestFileWithoutATextStillUsesWhatTheFailureDidNotReach(t *testing.T) {
 	if got, want := s.UsedPaths(), []string{"/max", "/n", "/web"}; !slices.Equal(got, want) {
 		t.Errorf("it uses %v, want %v", got, want)
 	}
+}
+
+// The history keeps few versions of a path that is written often, so the renewals of a typo push out the value that it has replaced.
+func TestBackendsComeAfterAReplacedValueHasLeftTheHistory(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }} {{ parseInt .Value }}{{ end }}`)
+	r.store.leaseWith("/web/a", "1")
+	r.want(" 1", "")
+	replaced := pathVersion{"/web/a", r.store.now["/web/a"].Version}
+	r.store.leaseWith("/web/a", "1O")
+	s := NewSource(r.store, r.o)
+	_, _ = s.Render(t.Context())
+	r.store.past[replaced] = Value{Expires: true}
+	r.store.leaseWith("/web/b", "2")
+	_, _ = s.Render(t.Context())
+	if last := s.latest(); string(last.Text) != " 1 2" || last.err != nil {
+		t.Fatalf("got %q and %v", last.Text, last.err)
+	}
+	r.store.leaseWith("/web/c", "3")
+	r.want(" 2 3", "parseInt") // after a restart
 }

@@ -114,11 +114,12 @@ type rendering struct {
 	added  []listedValue // those of them that have expired
 
 	// See broken.go.
-	failed   *rendering     // of the present template and values; nil: this one is of those
-	edition  record.Version // with failed: that of this text
-	held     mirror.Values  // with failed: the present versions and deletes that this text lacks
-	culprits []culprit      // with a failure: in the order of their next tries
-	tried    Used           // see readByFailures
+	failed   *rendering       // of the present template and values; nil: this one is of those
+	edition  record.Version   // with failed: that of this text
+	held     mirror.Values    // with failed: the present versions and deletes that this text lacks
+	culprits []culprit        // with a failure: in the order of their next tries
+	tried    Used             // see readByFailures
+	fetched  map[string]Value // with a failure: the values of the last text that were read from the history, by path
 }
 
 // failure returns why the present template and values give no text.
