@@ -77,7 +77,7 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 	}
 	next = f.admit(ctx, next, suspects, s.latest().culprits)
 	if next.err != nil {
-		failed.culprits = next.culprits
+		failed.culprits, failed.searching = next.culprits, next.searching
 		next = failed
 	}
 	next.fetched = f.fetched
@@ -159,7 +159,7 @@ func (f *fallback) admit(ctx context.Context, next *rendering, suspects []record
 		}
 	}
 	waiting := min(len(untried), len(old)) // the fresh ones among the untried are fresh next time, too
-	next.culprits = slices.Concat(untried[len(untried)-waiting:], out)
+	next.culprits, next.searching = slices.Concat(untried[len(untried)-waiting:], out), len(untried) > waiting
 	return next
 }
 

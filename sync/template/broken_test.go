@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/sync/mirror"
 )
 
@@ -393,4 +395,39 @@ func TestBackendsComeAfterAReplacedValueHasLeftTheHistory(t *testing.T) {
 	}
 	r.store.leaseWith("/web/c", "3")
 	r.want(" 2 3", "parseInt") // after a restart
+}
+
+// slowStore takes a second for each list.
+type slowStore struct{ countingStore }
+
+func (s slowStore) View(_ context.Context, fn func(Reader) error) (string, error) {
+	return strings.Repeat("x", len(s.log)), fn(s)
+}
+
+func (s slowStore) List(prefix string, texts bool, fn func(Value) error) error {
+	time.Sleep(time.Second)
+	return s.countingStore.List(prefix, texts, fn)
+}
+
+func TestSearchThatRanOutOfTimeContinuesSoon(t *testing.T) {
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }}{{ parseInt .Value }}{{ end }}`)
+	bubble.Test(t, func(t *testing.T) {
+		r.t, r.store = t, historyStore{newFakeStore()}
+		r.want("", "")
+		for n := range 12 {
+			r.store.leaseWith(fmt.Sprint("/web/typo", n), "1O")
+		}
+		r.store.leaseWith("/web/good", "1")
+		s := NewSource(slowStore{countingStore{r.store, new(int)}}, r.o)
+		if _, _ = s.Render(t.Context()); len(s.latest().Text) > 0 {
+			t.Fatal("the search has reached the last suspect at once")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 3*maxTime)
+		defer cancel()
+		_ = s.Watch(ctx, "", "", func(mirror.Change) error { return nil })
+		if text := string(s.latest().Text); text != "1" {
+			t.Errorf("got %q", text)
+		}
+	})
 }

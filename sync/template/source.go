@@ -114,12 +114,13 @@ type rendering struct {
 	added  []listedValue // those of them that have expired
 
 	// See broken.go.
-	failed   *rendering       // of the present template and values; nil: this one is of those
-	edition  record.Version   // with failed: that of this text
-	held     mirror.Values    // with failed: the present versions and deletes that this text lacks
-	culprits []culprit        // with a failure: in the order of their next tries
-	tried    Used             // see readByFailures
-	fetched  map[string]Value // with a failure: the values of the last text that were read from the history, by path
+	failed    *rendering       // of the present template and values; nil: this one is of those
+	edition   record.Version   // with failed: that of this text
+	held      mirror.Values    // with failed: the present versions and deletes that this text lacks
+	culprits  []culprit        // with a failure: in the order of their next tries
+	searching bool             // with a failure: the time ran out before all new suspects were tried
+	tried     Used             // see readByFailures
+	fetched   map[string]Value // with a failure: the values of the last text that were read from the history, by path
 }
 
 // failure returns why the present template and values give no text.
@@ -444,6 +445,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		return cause, err
 	}
 	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
+	if r.searching {
+		every = pollEvery
+	}
 	askAfter := askKeepMin
 	var askKeep <-chan time.Time
 	if len(r.added) > 0 {
