@@ -431,3 +431,45 @@ func TestSearchThatRanOutOfTimeContinuesSoon(t *testing.T) {
 		}
 	})
 }
+
+// narrowStore denies the lists below /zone, unless they are allowed.
+type narrowStore struct {
+	countingStore
+	allowed *bool
+}
+
+func (s narrowStore) View(_ context.Context, fn func(Reader) error) (string, error) { return "", fn(s) }
+
+func (s narrowStore) List(prefix string, texts bool, fn func(Value) error) error {
+	if !record.Covers("/zone", prefix) {
+		return s.countingStore.List(prefix, texts, fn)
+	}
+	if !*s.allowed {
+		return errors.New("denied")
+	}
+	return fakeReader(s.now).List(prefix, texts, fn)
+}
+
+func TestCulpritsWithADeniedListTakeTurns(t *testing.T) {
+	t.Parallel()
+	const many, few = 60, 20
+	r := newRestarted(t, false)
+	r.edit(`{{ range ls "web" }}{{ range ls (print "zone/" .Value) }}{{ .Value }}{{ end }}{{ end }}`)
+	r.want("", "")
+	r.store.write("/zone/secret/name", "s")
+	for n := range many {
+		r.store.leaseWith(fmt.Sprint("/web/", n), "secret")
+	}
+	store := narrowStore{countingStore{r.store, new(int)}, new(bool)}
+	s := NewSource(store, r.o)
+	_, _ = s.Render(t.Context())
+	*store.lists = 0
+	if _, _ = s.Render(t.Context()); *store.lists > few {
+		t.Errorf("%d renderings without a change, want %d at most", *store.lists, few)
+	}
+	*store.allowed = true
+	r.store.leaseWith("/web/typo", "no//path") // keeps the template from being rendered whole
+	if _, _ = s.Render(t.Context()); len(s.latest().Text) != many || s.latest().failed == nil {
+		t.Errorf("got %q after the right came back", s.latest().Text)
+	}
+}

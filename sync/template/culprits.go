@@ -1,6 +1,7 @@
 package template
 
 import (
+	"errors"
 	"maps"
 
 	"syncagent/crdtstore/record"
@@ -42,7 +43,8 @@ func queueSuspects(store Reader, suspects []record.ID, known []culprit) (fresh, 
 	return fresh, old
 }
 
-// isCurrent reports whether a store still has the values that were used, and no others in the lists.
+// isCurrent reports whether a store still has the values that were used, and no others in the lists. A list that cannot be read
+// shows no change: it may have been denied before, too.
 func (u *Used) isCurrent(store Reader) bool {
 	for path, v := range u.versions {
 		now, _, err := store.Get(path)
@@ -57,7 +59,7 @@ func (u *Used) isCurrent(store Reader) bool {
 		return nil
 	}
 	for prefix := range u.prefixes {
-		if store.List(prefix, false, same) != nil {
+		if errors.Is(store.List(prefix, false, same), errChanged) {
 			return false
 		}
 	}
