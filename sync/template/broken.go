@@ -84,9 +84,9 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 	return next
 }
 
-// addUnreached adds the present versions of what the last text has read, and a failed rendering has not reached. The file still depends on
-// them, so a wait for one of them must not pass over this host. What cannot be read counts as absent.
-func (u *Used) addUnreached(store Reader, had mirror.Values) {
+// addUnreached adds the present versions of the paths and lists that the file needs, and a failed rendering has not reached. A wait for one
+// of them must not pass over this host.
+func (u *Used) addUnreached(store Reader, needed mirror.Values) {
 	add := func(v Value) error {
 		if len(u.versions) >= maxValues {
 			return errTooLarge
@@ -94,18 +94,24 @@ func (u *Used) addUnreached(store Reader, had mirror.Values) {
 		u.versions[v.Path] = v.Version
 		return nil
 	}
-	for key := range had {
+	for key := range needed {
 		prefix, isList := strings.CutSuffix(key, "/")
 		prefix = cmp.Or(prefix, "/")
 		if isList && !u.listed(prefix) {
 			u.prefixes[prefix] = struct{}{}
-			_ = store.List(prefix, false, add)
+			if err := store.List(prefix, false, add); err != nil && !errors.Is(err, errTooLarge) {
+				u.unread[prefix] = struct{}{}
+			}
 		}
 	}
-	for path := range had {
+	for path := range needed {
 		_, reached := u.Version(path)
-		if !reached && !strings.HasSuffix(path, "/") {
-			v, _, _ := store.Get(path)
+		if reached || strings.HasSuffix(path, "/") {
+			continue
+		}
+		if v, _, err := store.Get(path); err != nil {
+			u.unread[path] = struct{}{}
+		} else {
 			u.versions[path] = v.Version
 		}
 	}

@@ -52,6 +52,11 @@ func (u *Used) isCurrent(store Reader) bool {
 			return false
 		}
 	}
+	for path := range u.unread {
+		if _, _, err := store.Get(path); err == nil { // the right to read it is back
+			return false
+		}
+	}
 	same := func(now Value) error {
 		if now.Version != u.versions[now.Path] {
 			return errChanged
@@ -69,6 +74,7 @@ func (u *Used) isCurrent(store Reader) bool {
 // readBeyond returns the present values that a rendering has read, and a text has not.
 func (r *rendering) readBeyond(text *Used) Used {
 	beyond := newUsed()
+	maps.Copy(beyond.unread, r.Used.unread)
 	for path, v := range r.Used.versions {
 		_, inText := text.Version(path)
 		_, held := r.held[path]
@@ -89,6 +95,7 @@ func (r *rendering) readByFailures() Used {
 	all := newUsed()
 	add := func(u Used) {
 		maps.Copy(all.versions, u.versions)
+		maps.Copy(all.unread, u.unread)
 		maps.Copy(all.prefixes, u.prefixes)
 	}
 	for _, c := range r.culprits {

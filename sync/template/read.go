@@ -35,6 +35,7 @@ func (r *run) get(key string) (Value, bool, error) {
 	}
 	v, there, err := r.from.Get(path)
 	if err != nil {
+		r.used.unread[path] = struct{}{}
 		r.readErr = fmt.Errorf("read %s: %w", path, err)
 		return v, false, r.readErr
 	}
@@ -112,6 +113,7 @@ func (r *run) take(v Value) error {
 // Used is what a rendering depends on.
 type Used struct {
 	versions map[string]record.Version // by path; zero: there was no value
+	unread   map[string]struct{}       // paths whose read failed: whether they have a value is unknown
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
 	sources  map[string]templateFile   // those of the files that were run as templates
@@ -125,6 +127,7 @@ type Used struct {
 func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
+		unread: map[string]struct{}{},
 	}
 }
 
@@ -146,7 +149,8 @@ func (u *Used) Version(path string) (record.Version, bool) {
 	if v, known := u.versions[path]; known {
 		return v, true
 	}
-	return record.Version{}, u.listed(path)
+	_, unread := u.unread[path]
+	return record.Version{}, unread || u.listed(path)
 }
 
 // listed reports whether the rendering has listed a prefix that covers a path.
@@ -162,6 +166,7 @@ func (u *Used) listed(path string) bool {
 // paths returns all paths and prefixes in ascending order, without those below another one.
 func (u *Used) paths() []string {
 	all := slices.Collect(maps.Keys(u.prefixes))
+	all = slices.AppendSeq(all, maps.Keys(u.unread))
 	for path := range u.versions {
 		if !u.listed(path) {
 			all = append(all, path)
