@@ -376,6 +376,46 @@ func TestFileWithoutATextStillUsesWhatTheFailureDidNotReach(t *testing.T) {
 	}
 }
 
+func TestTemplateThatNeverRenderedUsesWhatItNames(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		functions  Functions
+		text, want string
+	}{
+		{Consul, `{{ key "max" }}{{ ls "web" }}`, "/app/max /app/web"},
+		{Consul, `{{ keyExists "a" }}{{ keyExistsGet "b" }}{{ "x" | keyOrDefault "c" }}{{ "max" | key }}`, "/app/a /app/b /app/c /app/max"},
+		{Consul, `{{ range safeLs "a" }}{{ else }}{{ len (tree "b") }}{{ end }}{{ define "d" }}{{ safeTree "web" }}{{ end }}`, "/app/a /app/b /app/web"},
+		{Consul, `{{ key (print "max") }}{{ "max" | toUpper | key }}{{ key "" }}{{ ls "" }}{{ key "no//path" }}{{ env "web" }}`, ""},
+		{Confd, `{{ exists "/a" }}{{ (get "/b").Value }}{{ getv "/max" "x" }}{{ lsdir "/web" }}`, "/app/a /app/b /app/max /app/web"},
+		{Confd, `{{ gets "/web/a*" }}{{ getvs "/max" }}`, "/app/max /app/web"},
+	} {
+		r := newRestarted(t, false)
+		r.o.Template = Template{Functions: c.functions, Prefix: "/app"}
+		r.edit(`{{ parseBool "typo" }}` + c.text)
+		r.store.write("/app/max", "2", "/app/web/a", "A", "/app/other", "O")
+		s := NewSource(r.store, r.o)
+		_, _ = s.Render(t.Context())
+		if got := strings.Join(s.UsedPaths(), " "); got != c.want || s.latest().err == nil {
+			t.Errorf("%s uses %q after %v, want %q", c.text, got, s.latest().err, c.want)
+		}
+		for _, path := range []string{"/app/max", "/app/web/a"} {
+			if used, _, uses := s.Uses(path); uses && used != r.store.now[path].Version {
+				t.Errorf("%s uses %s in version %v", c.text, path, used)
+			}
+		}
+	}
+}
+
+func TestTextDoesNotUseWhatItOnlyNames(t *testing.T) {
+	t.Parallel()
+	r := newRestarted(t, false)
+	r.edit(`{{ if false }}{{ key "max" }}{{ end }}`)
+	s := NewSource(r.store, r.o)
+	if _, err := s.Render(t.Context()); err != nil || len(s.UsedPaths()) > 0 {
+		t.Errorf("it uses %v after %v", s.UsedPaths(), err)
+	}
+}
+
 // The history keeps few versions of a path that is written often, so the renewals of a typo push out the value that it has replaced.
 func TestBackendsComeAfterAReplacedValueHasLeftTheHistory(t *testing.T) {
 	t.Parallel()

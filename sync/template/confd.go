@@ -102,14 +102,7 @@ func (r *run) gets(pattern string) (kvs, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
-	plain, _, _ := strings.Cut(pattern, "\\")
-	if special := strings.IndexAny(plain, "*?["); special >= 0 {
-		plain = plain[:special]
-	}
-	if plain != pattern {
-		plain = plain[:strings.LastIndexByte(plain, '/')+1] // the directory that holds all that matches
-	}
-	_, values, err := r.list(plain, true)
+	_, values, err := r.list(keyAbove(pattern), true)
 	list := kvs{}
 	for _, v := range values {
 		key := "/" + r.keyOf(v.Path)
@@ -118,6 +111,15 @@ func (r *run) gets(pattern string) (kvs, error) {
 		}
 	}
 	return list, err
+}
+
+// keyAbove returns the key whose list holds all that matches a pattern.
+func keyAbove(pattern string) string {
+	special := strings.IndexAny(pattern, `*?[\`)
+	if special < 0 {
+		return pattern
+	}
+	return pattern[:strings.LastIndexByte(pattern[:special], '/')+1]
 }
 
 func (r *run) getvs(pattern string) ([]string, error) {

@@ -15,7 +15,7 @@ const nestingCost = 10
 
 // count adds to a parsed template: roundMark to every loop, calls of enter and leave to every definition, of returned behind every call
 // of a method, and of shown to all that is printed and may be no text. The functions get their names after parsing, so the text cannot
-// call them.
+// call them. It also notes the keys that the text names.
 func (r *run) count(t *template.Template) {
 	t.Funcs(template.FuncMap{"_enter": r.enter, "_leave": r.leave, "_returned": r.returned, "_shown": r.shown})
 	for _, defined := range t.Templates() {
@@ -25,14 +25,18 @@ func (r *run) count(t *template.Template) {
 		r.counted[defined.Tree] = true
 		var f frame
 		f.list(defined.Root, 0, false)
+		r.addNamed(f.calls)
 		size := f.variables + f.deepest*nestingCost
 		number := &parse.NumberNode{NodeType: parse.NodeNumber, IsInt: true, Int64: int64(size), Text: strconv.Itoa(size)}
 		defined.Root.Nodes = slices.Concat(action("_enter", number), defined.Root.Nodes, action("_leave", number))
 	}
 }
 
-// frame finds out how much stack a definition needs, while it adds the calls to it.
-type frame struct{ variables, deepest int }
+// frame finds out how much stack a definition needs and which literal calls it has, while it adds the calls of count to it.
+type frame struct {
+	variables, deepest int
+	calls              []literalCall
+}
 
 // list instruments a list of nodes. InPair says that its dot is a *Pair.
 func (f *frame) list(list *parse.ListNode, depth int, inPair bool) {
@@ -113,6 +117,9 @@ func (f *frame) pipe(p *parse.PipeNode, depth int) {
 			if inner, ok := arg.(*parse.PipeNode); ok {
 				f.pipe(inner, depth+1)
 			}
+		}
+		if call, ok := literalCallAt(p, i); ok {
+			f.calls = append(f.calls, call)
 		}
 		commands = append(commands, c)
 		if name := memberName(c.Args[0]); name != "" && (len(c.Args) > 1 || i > 0) { // a field takes no arguments

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
 )
 
 // Pair is a value as templates see it.
@@ -118,6 +119,8 @@ type Used struct {
 	files    map[string]stamp          // of this host
 	sources  map[string]templateFile   // those of the files that were run as templates
 
+	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
+
 	templates [sha256.Size]byte // see addTemplate
 
 	unfinished string // a template among the files that was open for writing; empty: none
@@ -127,7 +130,7 @@ type Used struct {
 func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
-		unread: map[string]struct{}{},
+		unread: map[string]struct{}{}, named: mirror.Values{},
 	}
 }
 

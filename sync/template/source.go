@@ -165,6 +165,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 		}
 		if next.err != nil && !s.o.Once {
 			next.Used.addUnreached(r, s.remembered())
+			next.Used.addUnreached(r, next.Used.named)
 		}
 		return ctx.Err()
 	})

@@ -1,0 +1,61 @@
+package template
+
+import (
+	"text/template/parse"
+
+	"syncagent/crdtstore/record"
+)
+
+// A rendering that fails does not show what the rest of the template would read. The keys that are written out in the template are
+// known without running it. Computed keys are not.
+
+// literalCall is the call of a function whose first argument is a string literal.
+type literalCall struct{ function, argument string }
+
+// literalCallAt returns a command of a pipeline if it has the form f "text", or "text" | f.
+func literalCallAt(p *parse.PipeNode, i int) (literalCall, bool) {
+	words := p.Cmds[i].Args
+	var first parse.Node
+	if len(words) > 1 {
+		first = words[1]
+	} else if i > 0 {
+		first = p.Cmds[i-1].Args[0]
+	}
+	function, isFunction := words[0].(*parse.IdentifierNode)
+	text, isLiteral := first.(*parse.StringNode)
+	if !isFunction || !isLiteral {
+		return literalCall{}, false
+	}
+	return literalCall{function.Ident, text.Text}, true
+}
+
+// addNamed records the paths and lists that some calls would read.
+func (r *run) addNamed(calls []literalCall) {
+	for _, c := range calls {
+		key, isList := c.reads()
+		if key == "" {
+			continue
+		}
+		path, err := r.pathOf(key)
+		switch {
+		case err != nil || record.Reserved(path): // no value can be read there
+		case isList:
+			r.used.named.AddListed(path)
+		case path != "/":
+			r.used.named[path] = record.Version{}
+		}
+	}
+}
+
+// reads returns the key that a call reads or lists, in either set of functions. It is empty for other functions.
+func (c literalCall) reads() (key string, isList bool) {
+	switch c.function {
+	case "key", "keyExists", "keyExistsGet", "keyOrDefault", "exists", "get", "getv":
+		return c.argument, false
+	case "ls", "safeLs", "tree", "safeTree", "lsdir":
+		return c.argument, true
+	case "gets", "getvs":
+		return keyAbove(c.argument), true
+	}
+	return "", false
+}
