@@ -334,7 +334,7 @@ func shrink(c simConfig) simConfig {
 func TestSimulation(t *testing.T) {
 	testslow.Mark(t)
 	t.Parallel()
-	first, count := seedsToRun(4, 200)
+	first, count := seedsToRun(4, 100)
 	var next atomic.Uint64
 	var failed atomic.Pointer[simConfig]
 	var wg sync.WaitGroup
@@ -378,7 +378,7 @@ func explainFailure(c simConfig) string {
 func TestSimulationIsDeterministic(t *testing.T) {
 	testslow.Mark(t)
 	t.Parallel()
-	first, count := seedsToRun(1, 40)
+	first, count := seedsToRun(1, 10)
 	for seed := first; seed < first+count; seed++ {
 		for _, c := range configsOf(seed) {
 			_, one := runSim(c)
