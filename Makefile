@@ -6,6 +6,7 @@ BENCH    ?=
 SEEDS    ?= 10000
 ROUNDS   ?= 40
 TESTFLAGS ?=
+PACKAGES ?=
 PREFIX   ?= /usr/local
 
 # The release and the commit in one word, such as 0.1.0+2c06cbec. A source without git has only the release.
@@ -21,10 +22,14 @@ race ?=
 quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false)
 demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
 
-# The race detector needs cgo; the programs that tests build keep the setting of the environment.
+# The race detector needs cgo; the programs that tests build keep the setting of the environment. It does not watch the arithmetic
+# of signatures and handshakes, which shares nothing between goroutines and would be much of its work.
+arithmetic = filippo.io/edwards25519/... $(addprefix crypto/internal/fips140/,edwards25519/... nistec/... mlkem sha3)
+detector = $(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)' -gcflags=all=-dwarf=false $(arithmetic:%='-gcflags=%=-dwarf=false -race=false')
+
 # `make lint` runs vet, which would look at every library here.
 # Without the detector, tests wait more than they compute, so four packages run at once.
-gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)',-p 4) -vet=off -timeout 40m -parallel=6 $(TESTFLAGS)
+gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(detector),-p 4) -vet=off -timeout 40m -parallel=6 $(TESTFLAGS)
 
 # The program for hosts is static, and the same commit gives the same bytes.
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
@@ -40,8 +45,8 @@ demo: ## three agents on this machine, a cut and its healing; leaves nothing beh
 	@test/demo.sh bin/syncagent
 
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
-test: ## the quick tests of all packages; race=-race adds the race detector
-	$(gotest) -short $$($(GO) list ./... | grep -v /test/)
+test: ## the quick tests of all packages, or of PACKAGES; race=-race adds the race detector
+	$(gotest) -short $(or $(PACKAGES),$$($(GO) list ./... | grep -v /test/))
 
 # Go cannot see that a change concerns a test which builds the program itself, so these two always run.
 test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`

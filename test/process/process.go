@@ -81,7 +81,8 @@ func Command(dir, program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = dir
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "SYNCAGENT_") && !strings.HasPrefix(v, "SYNCAGENT_FAULT=")
+		isSetting := strings.HasPrefix(v, "SYNCAGENT_") || strings.HasPrefix(v, "GOGC=")
+		return isSetting && !strings.HasPrefix(v, "SYNCAGENT_FAULT=")
 	})
 	cmd.Env = append(cmd.Env, "HOME="+dir, "XDG_STATE_HOME="+dir, "SYNCAGENT_CONFIG="+filepath.Join(dir, "syncagent.yaml"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

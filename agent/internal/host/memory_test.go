@@ -2,7 +2,6 @@ package host
 
 import (
 	"math"
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -45,9 +44,7 @@ func TestCollectorIsPacedByBytes(t *testing.T) {
 
 // Each collection sets what the next one waits for, up and down, for as long as the agent runs.
 func TestCollectorFollowsTheHeap(t *testing.T) {
-	if os.Getenv("GOGC") != "" {
-		t.Skip("GOGC is set: the agent leaves the pace of the collector to it")
-	}
+	t.Setenv("GOGC", "") // else the agent leaves the pace of the collector to it
 	LimitMemory()
 	percent := func() uint64 { return read("/gc/gogc:percent") }
 	for range 2 {
