@@ -555,3 +555,34 @@ func TestTemplateThatMayReadNothingWatchesNothing(t *testing.T) {
 		}
 	}
 }
+
+// innerStore denies the value /svc, and allows what lies below it.
+type innerStore struct{ historyStore }
+
+func (s innerStore) View(ctx context.Context, fn func(Reader) error) (string, error) {
+	return s.historyStore.View(ctx, func(r Reader) error { return fn(innerReader{r}) })
+}
+
+type innerReader struct{ Reader }
+
+func (r innerReader) Get(path string) (Value, bool, error) {
+	if path == "/svc" {
+		return Value{}, false, errors.New("denied")
+	}
+	return r.Reader.Get(path)
+}
+
+func TestPathsBelowADeniedOneAreWatched(t *testing.T) {
+	t.Parallel()
+	for _, reads := range []string{`{{ key "svc/web/a" }}`, `{{ ls "svc/web" }}`} {
+		r := newRestarted(t, false)
+		r.edit(reads + `{{ key "svc" }}`)
+		s := NewSource(innerStore{r.store}, r.o)
+		_, _ = s.Render(t.Context())
+		r.store.write("/svc/web/a", "1")
+		unwatched := errors.New("the write was not seen")
+		if _, err := s.changed(t.Context(), s.latest(), func(mirror.Change) error { return unwatched }); err != nil {
+			t.Errorf("%s: %v", reads, err)
+		}
+	}
+}

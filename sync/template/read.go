@@ -156,6 +156,16 @@ func (u *Used) Version(path string) (record.Version, bool) {
 	return record.Version{}, unread || u.listed(path)
 }
 
+// readAny reports whether a path or a list was read that does not count as unread.
+func (u *Used) readAny() bool {
+	for prefix := range u.prefixes {
+		if _, unread := u.unread[prefix]; !unread {
+			return true
+		}
+	}
+	return len(u.versions) > 0
+}
+
 // listed reports whether the rendering has listed a prefix that covers a path.
 func (u *Used) listed(path string) bool {
 	for prefix := range record.Prefixes(path) {

@@ -140,13 +140,6 @@ func (r *rendering) version(path string) (v record.Version, uses bool) {
 	return v, uses
 }
 
-// couldRead reports whether one of r.paths was read without an error.
-func (r *rendering) couldRead(path string) bool {
-	_, unread := r.Used.unread[path]
-	_, unreadByTries := r.tried.unread[path]
-	return !unread && !unreadByTries
-}
-
 // view renders one state of the store, with the candidates in place of listed values that it lacks.
 func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, maxTime, fmt.Errorf("it takes longer than %s", maxTime))
@@ -422,8 +415,8 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := make(chan error, 1)
-	var last mirror.Change                         // of that write; set before errChanged
-	if slices.ContainsFunc(r.paths, r.couldRead) { // else the store would deny the watch; what failed is tried again anyway
+	var last mirror.Change                     // of that write; set before errChanged
+	if r.Used.readAny() || r.tried.readAny() { // else the store would deny the watch; what failed is tried again anyway
 		prefix := common(r.paths)
 		watching.Go(func() {
 			concerned, lasting := false, false
