@@ -62,11 +62,12 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 	}
 	f := fallback{
 		source: s, store: store, history: history, candidates: candidates, failed: failed, good: good, had: s.remembered(),
-		steps: map[string]valueStep{}, fetched: map[string]Value{},
+		steps: map[string]valueStep{}, fetched: map[string]Value{}, expiries: map[string]time.Time{},
 	}
-	for path, value := range s.latest().fetched { // the history may have dropped them since: it keeps few versions of a busy path
+	last := s.latest()
+	for path, value := range last.fetched { // the history may have dropped them since: it keeps few versions of a busy path
 		if f.had[path] == value.Version {
-			f.fetched[path] = value
+			f.fetched[path], f.expiries[path] = value, last.expiries[path]
 		}
 	}
 	var suspects []record.ID
@@ -75,12 +76,12 @@ func (s *Source) beforeFailure(ctx context.Context, store Reader, candidates []l
 		suspects = append(suspects, writesOf(taken)...)
 		next, taken = f.without(ctx, suspects)
 	}
-	next = f.admit(ctx, next, suspects, s.latest().culprits)
+	next = f.admit(ctx, next, suspects, last.culprits)
 	if next.err != nil {
 		failed.culprits, failed.searching = next.culprits, next.searching
 		next = failed
 	}
-	next.fetched = f.fetched
+	next.fetched, next.expiries = f.fetched, f.expiries
 	return next
 }
 
@@ -138,8 +139,9 @@ type fallback struct {
 	had        mirror.Values // by the last text
 
 	// What the store was asked already, by path.
-	steps   map[string]valueStep
-	fetched map[string]Value
+	steps    map[string]valueStep
+	fetched  map[string]Value
+	expiries map[string]time.Time // of the values of the last text
 }
 
 // admit starts from a rendering that lacks all suspects, and adds those that can be rendered. It may start from a failure: safeLs, for
@@ -274,7 +276,10 @@ func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) er
 		return err
 	}
 	for path, v := range now {
-		was, until := before[path], ended[path].Expires
+		if until := ended[path].Expires; !until.IsZero() { // else it has none, or the store has dropped it with the value
+			f.expiries[path] = until
+		}
+		was, until := before[path], f.expiries[path]
 		st := valueStep{path: path, from: was, to: v, by: v, lasts: begun[path].Expires.IsZero()}
 		if v.IsZero() { // without a delete it has expired, and must not stay
 			st.by, st.lasts = ended[path].Deleted, until.IsZero()

@@ -586,3 +586,25 @@ func TestPathsBelowADeniedOneAreWatched(t *testing.T) {
 		}
 	}
 }
+
+// An agent forgets the expiry of a value that was never renewed when its history drops that value.
+func TestReplacedValueExpiresAfterItHasLeftTheHistory(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		r := newRestarted(t, false)
+		r.edit(`{{ keyOrDefault "token" "0" | parseInt }}`)
+		r.store.leaseWith("/token", "1") // for an hour
+		r.want("1", "")
+		replaced := pathVersion{"/token", r.store.now["/token"].Version}
+		r.store.leaseWith("/token", "1O")
+		s := NewSource(r.store, r.o)
+		_, _ = s.Render(t.Context())
+		delete(r.store.past, replaced)
+		for _, want := range []string{"1", "0"} {
+			time.Sleep(40 * time.Minute)
+			if _, _ = s.Render(t.Context()); string(s.latest().Text) != want {
+				t.Fatalf("got %q and %v, want %q", s.latest().Text, s.latest().err, want)
+			}
+		}
+	})
+}

@@ -114,13 +114,14 @@ type rendering struct {
 	added  []listedValue // those of them that have expired
 
 	// See broken.go.
-	failed    *rendering       // of the present template and values; nil: this one is of those
-	edition   record.Version   // with failed: that of this text
-	held      mirror.Values    // with failed: the present versions and deletes that this text lacks
-	culprits  []culprit        // with a failure: in the order of their next tries
-	searching bool             // with a failure: the time ran out before all new suspects were tried
-	tried     Used             // see readByFailures
-	fetched   map[string]Value // with a failure: the values of the last text that were read from the history, by path
+	failed    *rendering           // of the present template and values; nil: this one is of those
+	edition   record.Version       // with failed: that of this text
+	held      mirror.Values        // with failed: the present versions and deletes that this text lacks
+	culprits  []culprit            // with a failure: in the order of their next tries
+	searching bool                 // with a failure: the time ran out before all new suspects were tried
+	tried     Used                 // see readByFailures
+	fetched   map[string]Value     // with a failure: the values of the last text that were read from the history, by path
+	expiries  map[string]time.Time // of those values
 }
 
 // failure returns why the present template and values give no text.
