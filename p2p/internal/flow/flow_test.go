@@ -184,17 +184,16 @@ func TestLane(t *testing.T) {
 	}
 }
 
-// TestSlowRivalHasToWinTwiceInARow: a transfer that pauses behind other traffic loses one race, although this host's line is full.
-func TestSlowRivalHasToWinTwiceInARow(t *testing.T) {
+// TestSlowRivalHasToWinTwice: a transfer that pauses behind other traffic loses one race, although this host's line is full.
+func TestSlowRivalHasToWinTwice(t *testing.T) {
 	const perSecond, wins, loses = 4000, 15_000, 5000
 	for name, c := range map[string]struct {
 		rivals []float64
 		passed bool
 	}{
-		"once":            {[]float64{wins, loses}, false},
-		"now and then":    {[]float64{wins, loses, wins, 0}, false},
-		"twice in a row":  {[]float64{wins, wins}, true},
-		"after a failure": {[]float64{wins, 0, wins, wins}, true},
+		"once":              {[]float64{wins, loses, 0, loses}, false},
+		"twice in a row":    {[]float64{wins, wins}, true},
+		"among slow rivals": {[]float64{wins, 0, loses, wins}, true},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			var lane Lane

@@ -42,13 +42,13 @@ const NoRival = -1
 // others. A race tells which: a few packets from another peer come much faster only if this host's line has room. Then the slow
 // transfers are passed: they continue, and no longer hold the lane.
 //
-// A rival that is slow itself has to win twice in a row. This host's line may be full of other things, such as the gossip that
+// A rival that is slow itself has to win twice. This host's line may be full of other things, such as the gossip that
 // announced the data, and a transfer that has lost packets behind them pauses for a second or two.
 type Lane struct {
 	mu       sync.Mutex // taken before the lock of a Transfer
 	holders  map[*Transfer]struct{}
 	nextRace time.Time
-	outrun   []*Transfer // by a slow rival, in the last race
+	outrun   []*Transfer // those that a slow rival has beaten once
 }
 
 // Transfer is one sync, or one run of requests for entries or chunks.
@@ -193,7 +193,6 @@ func (l *Lane) noteRace(slow []*Transfer, rate, rival float64) (passed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	firstTime := slices.ContainsFunc(slow, func(t *Transfer) bool { return !slices.Contains(l.outrun, t) })
-	l.outrun = nil
 	switch {
 	case rival == NoRival:
 		l.nextRace = time.Time{}
@@ -204,7 +203,7 @@ func (l *Lane) noteRace(slow []*Transfer, rate, rival float64) (passed bool) {
 		l.outrun, l.nextRace = slow, time.Now().Add(raceTime)
 		return false
 	default: // the line has room, also for races
-		l.nextRace = time.Time{}
+		l.outrun, l.nextRace = nil, time.Time{}
 		return true
 	}
 }
