@@ -379,7 +379,7 @@ func TestHostThatLeftKeepsItsPlace(t *testing.T) {
 			if err := host.Leave(context.Background()); err != nil {
 				t.Fatal(err)
 			}
-			a.pull(host)
+			a.learnStop(host)
 			if err := a.admit(n.startInvited("next", "invitation")); (err == nil) != c.free {
 				t.Errorf("the next host: %v", err)
 			}

@@ -11,6 +11,16 @@ import (
 	"syncagent/crdtstore/record"
 )
 
+// learnStop pulls the last heartbeat of a host that has left. A store judges heartbeats one turn after they have arrived.
+func (nd *node) learnStop(host *node) {
+	nd.t.Helper()
+	nd.pull(host)
+	eventually(nd.t, nd.name+": the host has stopped", func() bool {
+		g, _ := nd.Policy().Guest(host.self)
+		return g.Stopped
+	})
+}
+
 func TestStoppedHostFreesItsPlaceUntilItStarts(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
@@ -21,8 +31,7 @@ func TestStoppedHostFreesItsPlaceUntilItStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	host.settle()
-	a.pull(host)
-	a.settle()
+	a.learnStop(host)
 	if err := a.admit(n.startInvited("next", "invitation")); err != nil || !a.Policy().Member(host.self) {
 		t.Errorf("the next host: %v; the stopped one is a member: %v", err, a.Policy().Member(host.self))
 	}
