@@ -113,15 +113,17 @@ type rendering struct {
 	listed []listedValue // with a TTL, by path
 	added  []listedValue // those of them that have expired
 
-	// See broken.go.
-	failed    *rendering           // of the present template and values; nil: this one is of those
-	edition   record.Version       // with failed: that of this text
-	held      mirror.Values        // with failed: the present versions and deletes that this text lacks
-	culprits  []culprit            // with a failure: in the order of their next tries
-	searching bool                 // with a failure: the time ran out before all new suspects were tried
+	// If the present template and values cannot be rendered, the text is made from earlier ones: see broken.go.
+	failed  *rendering     // the attempt with the present ones; nil: this rendering is that attempt
+	edition record.Version // of the template that made this text
+	held    mirror.Values  // the present versions and deletes that this text lacks
+
+	// What the next rendering needs after a failure.
+	culprits  []culprit            // in the order of their next tries
+	searching bool                 // the time ran out before all new suspects were tried
 	tried     Used                 // see readByFailures
-	fetched   map[string]Value     // with a failure: the values of the last text that were read from the history, by path
-	expiries  map[string]time.Time // of those values
+	fetched   map[string]Value     // the values of the last text that were read from the history, by path
+	expiries  map[string]time.Time // when the values of the last text expire, by path
 }
 
 // failure returns why the present template and values give no text.
