@@ -6,7 +6,7 @@ BENCH    ?=
 SEEDS    ?= 10000
 ROUNDS   ?= 40
 TESTFLAGS ?=
-PACKAGES ?=
+PACKAGES =
 PREFIX   ?= /usr/local
 
 # The release and the commit in one word, such as 0.1.0+2c06cbec. A source without git has only the release.
