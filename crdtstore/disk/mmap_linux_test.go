@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
@@ -201,6 +202,30 @@ func TestCloseOnAFullDisk(t *testing.T) {
 		t.Errorf("close: %v", err)
 	}
 	full.Store(false)
+	<-b.closed
+}
+
+// TestCloseWhenSpaceHasReturned holds that a table which had to wait earlier does not make Close give up, however slow the disk is.
+func TestCloseWhenSpaceHasReturned(t *testing.T) {
+	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	commitRows(t, b, 0, 1)
+	slowDisk := func(fd int, mode uint32, offset, size int64) error {
+		time.Sleep(150 * time.Millisecond) // Close looks at the waiting tables meanwhile
+		return unix.Fallocate(fd, mode, offset, size)
+	}
+	fallocate.Store(&slowDisk)
+	t.Cleanup(func() { fallocate.Store(nil) })
+
+	hasSpace := make(chan bool)
+	go waitingTables.await(b.dir, func() bool { return <-hasSpace })
+	hasSpace <- false
+	if err := b.Close(); err != nil {
+		t.Error(err)
+	}
+	hasSpace <- true
 	<-b.closed
 }
 

@@ -80,6 +80,7 @@ func (db *DB) Close() error {
 		return fmt.Errorf("tables are being merged: %w", ErrLeftOpen)
 	}
 	db.pages.stop()
+	began := time.Now()
 	var err error
 	go func() { err = db.badger.Close(); close(db.closed) }()
 	look := time.NewTicker(100 * time.Millisecond)
@@ -97,46 +98,49 @@ func (db *DB) Close() error {
 			if err := probeFile(db.dir); err != nil {
 				return fmt.Errorf("no table can be made: %w: %w", err, ErrLeftOpen)
 			}
-			if waitingTables.any(db.dir) {
+			if waitingTables.failedSince(db.dir, began) {
 				return fmt.Errorf("the disk is full, or a table is damaged: %w", ErrLeftOpen)
 			}
 		}
 	}
 }
 
-// waitingTables counts, by directory, the tables that badger cannot make for lack of space, or must not make of damaged ones.
-var waitingTables tableWaits
+// waitingTables knows of the tables that badger cannot make for lack of space, or must not make of damaged ones.
+var waitingTables = tableWaits{failed: map[string]time.Time{}}
 
 type tableWaits struct {
-	mu sync.Mutex
-	in map[string]int
+	mu     sync.Mutex
+	failed map[string]time.Time // by directory, when the last try began, if it failed
 }
 
 // await returns when try succeeds for a table in dir.
 func (w *tableWaits) await(dir string, try func() bool) {
-	if try() {
-		return
-	}
-	w.add(dir, 1)
-	defer w.add(dir, -1)
-	for !try() {
+	for !w.attempt(dir, try) {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-func (w *tableWaits) add(dir string, n int) {
+// attempt calls try once, and records the result.
+func (w *tableWaits) attempt(dir string, try func() bool) bool {
+	began := time.Now()
+	ok := try()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.in == nil {
-		w.in = make(map[string]int)
+	if ok {
+		delete(w.failed, dir)
+	} else {
+		w.failed[dir] = began
 	}
-	w.in[dir] += n
+	return ok
 }
 
-func (w *tableWaits) any(dir string) bool {
+// failedSince reports whether a table in dir waits after a try that began at t or later. An earlier try says nothing about the
+// present: the disk may have space again.
+func (w *tableWaits) failedSince(dir string, t time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.in[dir] > 0
+	began, failed := w.failed[dir]
+	return failed && !began.Before(t)
 }
 
 // aboutToMerge is what badger logs right before it makes each table of a merge.
