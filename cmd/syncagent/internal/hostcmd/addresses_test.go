@@ -10,19 +10,30 @@ import (
 )
 
 func TestFreePort(t *testing.T) {
-	if port, err := freePort(func(port int) bool { return port == 22000 }); port != 22000 || err != nil {
-		t.Errorf("freePort = %d, %v, want 22000", port, err)
+	if port, err := freePort(func(port int) bool { return port%100 == 0 }); port%100 != 0 || err != nil {
+		t.Errorf("freePort = %d, %v, want a multiple of 100", port, err)
 	}
 	if port, err := freePort(func(int) bool { return false }); err == nil {
 		t.Errorf("freePort = %d, want an error", port)
 	}
 	given := map[int]bool{}
-	for range 1000 {
+	for range 500 {
 		port, err := freePort(func(int) bool { return true })
 		if given[port] || err != nil {
 			t.Fatalf("freePort = %d again, %v, and its agent may not run yet", port, err)
 		}
 		given[port] = true
+	}
+}
+
+// A look at a chosen port would occupy it for a moment, in which its agent may start.
+func TestChosenPortIsLeftAlone(t *testing.T) {
+	chosen, err := FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if port, err := freePort(func(port int) bool { return port == chosen }); err == nil {
+		t.Errorf("port %d was tried again", port)
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
+
+	"golang.org/x/sys/unix"
 
 	"syncagent/agent/config"
 )
@@ -23,25 +24,42 @@ const (
 	lastPort  = 32000
 )
 
-// triedPorts counts ports from a random one on. So processes that run at the same time choose different ports, and one process chooses
-// none twice: the agent that gets it may start much later.
-var triedPorts atomic.Uint32
-
-func init() { triedPorts.Store(rand.Uint32N(lastPort)) }
-
-// FreePort returns a port that is free for TCP and UDP. One process never gets the same port twice.
+// FreePort returns a port that is free for TCP and UDP. The agent that gets it may start much later, so no other call returns the
+// same port while this process lives, not even in another process.
 func FreePort() (int, error) { return freePort(isFree) }
 
-// freePort returns the next port that free accepts.
+// freePort claims a port that free accepts. It begins at a random one, since the claims of commands that have ended are gone.
 func freePort(free func(port int) bool) (int, error) {
 	const span = lastPort - firstPort
-	for range span {
-		port := firstPort + int(triedPorts.Add(1)%span)
+	start := rand.IntN(span)
+	for i := range span {
+		port := firstPort + (start+i)%span
+		release, ok := claim(port)
+		if !ok {
+			continue
+		}
 		if free(port) {
 			return port, nil
 		}
+		release()
 	}
 	return 0, errors.New("no free port found: choose addresses with --listen")
+}
+
+// claim marks a port as chosen, unless it is marked already. The mark is the name of an abstract socket, which ends with the process.
+// Where a sandbox forbids such sockets, every claim succeeds.
+func claim(port int) (release func(), ok bool) {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return func() {}, true
+	}
+	release = func() { _ = unix.Close(fd) }
+	err = unix.Bind(fd, &unix.SockaddrUnix{Name: fmt.Sprint("@syncagent-port-", port)})
+	if errors.Is(err, unix.EADDRINUSE) {
+		release()
+		return nil, false
+	}
+	return release, true
 }
 
 // isFree reports whether the port is free for TCP and UDP on all addresses.
