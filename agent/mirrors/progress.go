@@ -128,6 +128,8 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 		s.Fault, s.Kind, s.Next = outOfDate, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""
+	case !s.FaultOf.IsZero() && !one.HasPlanned(path, used): // of the same text, before this value came
+		s.Fault = ""
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
 		s.Fault = outOfDate
 	}

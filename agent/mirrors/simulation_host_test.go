@@ -58,8 +58,9 @@ type simHost struct {
 	stop   func()
 	wiped  bool // its directory was lost, with the foreign file
 
-	edit string // the end of its template
-	only string // the file that its mirror takes; empty: all
+	edit    string // the end of its template
+	preface string // stands before the list in its template
+	only    string // the file that its mirror takes; empty: all
 
 	interrupted int // restarts in the middle of a trial
 
@@ -93,7 +94,7 @@ func (h *simHost) configure() *config.Config {
 	switch {
 	case h.template:
 		source := filepath.Join(h.top, "template")
-		h.w.must(os.WriteFile(source, []byte(`{{range ls "/app"}}{{.Value}} {{end}}`+h.edit), 0o600))
+		h.w.must(os.WriteFile(source, []byte(h.preface+`{{range ls "/app"}}{{.Value}} {{end}}`+h.edit), 0o600))
 		h.w.must(os.MkdirAll(h.out(), 0o755))
 		keeper, list = map[string]any{"source": source, "destination": filepath.Join(h.out(), "all")}, "templates"
 	case h.push:

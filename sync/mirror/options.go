@@ -149,6 +149,9 @@ func New(src Source, o Options) (*Mirror, error) {
 	m.ids.Store(&owner)
 	if c := m.composer(); c != nil && m.o.canHoldBack() {
 		c.TrackValues()
+		if f, follows := c.(LastGoodFollower); follows {
+			f.FollowLastGood(m.goodText)
+		}
 	}
 	return m, nil
 }

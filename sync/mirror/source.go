@@ -162,6 +162,35 @@ type Composer interface {
 	Compose(ctx context.Context, values Values) (f File, ok bool, err error)
 }
 
+// LastGoodFollower is a Composer whose next text may read other paths than the last good one. Its File.MadeOf names the present
+// versions for both, so that a step on top of the last good text sees all that has changed.
+type LastGoodFollower interface {
+	// FollowLastGood gets a function that any goroutine may call. New calls it with TrackValues.
+	FollowLastGood(lastGood func() GoodText)
+}
+
+// GoodText is the last good state of a composed file, with the fields of its File. The zero value is none.
+type GoodText struct {
+	Version record.Version
+	MadeOf  string
+}
+
+// Values returns what the text is made of.
+func (g GoodText) Values() Values { return step.ParseValues(g.MadeOf) }
+
+// goodText returns the last good state of a composed file, as the journal has it.
+func (m *Mirror) goodText() GoodText {
+	j := m.opened()
+	if j == nil {
+		return GoodText{}
+	}
+	if g, differs := j.LastGood()[m.o.File]; differs {
+		return GoodText(g)
+	}
+	b, _ := j.Base(m.o.File)
+	return GoodText{Version: b.Version, MadeOf: b.MadeOf}
+}
+
 // composer returns the source as a Composer; nil if it is none.
 func (m *Mirror) composer() Composer {
 	c, _ := m.src.(Composer)

@@ -108,6 +108,10 @@ func (m *Mirror) WithAside(path string, p Progress) Progress {
 	return p
 }
 
+// HasPlanned reports whether the fault of a composed file can be about a version of one of its values. A value need not change the
+// text, so Progress.FaultOf does not tell.
+func (m *Mirror) HasPlanned(path string, v record.Version) bool { return m.gate.HasPlanned(path, v) }
+
 // LastGood returns the paths at which the last good state of the directory differs from the source, with their versions in that
 // state; a zero version is no file. A version is good once the trial and all triggers have succeeded with it. For a Composer it
 // returns all values of the last good text instead. It returns false if the mirror has no such state, or does not follow the source.
@@ -116,15 +120,11 @@ func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 	if j == nil || j.Summary().Fill != journal.Filled || state == StateStarting || state == StateFailing || state == StateHalted {
 		return nil, false
 	}
-	good := j.LastGood()
 	if m.composer() != nil {
-		g, differs := good[m.o.File]
-		if !differs {
-			b, _ := j.Base(m.o.File)
-			g.MadeOf = b.MadeOf
-		}
-		return step.ParseValues(g.MadeOf).Shown(), g.MadeOf != ""
+		g := m.goodText()
+		return g.Values().Shown(), g.MadeOf != ""
 	}
+	good := j.LastGood()
 	versions = map[string]record.Version{}
 	for _, p := range m.gate.Unproven() {
 		versions[p.Path] = p.Had

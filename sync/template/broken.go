@@ -1,7 +1,6 @@
 package template
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -96,8 +95,7 @@ func (u *Used) addUnreached(store Reader, needed mirror.Values) {
 		return nil
 	}
 	for key := range needed {
-		prefix, isList := strings.CutSuffix(key, "/")
-		prefix = cmp.Or(prefix, "/")
+		prefix, isList := listOf(key)
 		if isList && !u.listed(prefix) {
 			u.prefixes[prefix] = struct{}{}
 			if err := store.List(prefix, false, add); err != nil && !errors.Is(err, errTooLarge) {

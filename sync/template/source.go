@@ -76,6 +76,8 @@ type Source struct {
 	tracks atomic.Bool // see TrackValues
 	work   stall.Timer // runs while Watch does, except while it waits for a change
 
+	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
+
 	expiring *expiring
 	editions *editions
 	fails    pause.Signal // see Fails
@@ -113,6 +115,11 @@ type rendering struct {
 	listed []listedValue // with a TTL, by path
 	added  []listedValue // those of them that have expired
 
+	// What the last good text depends on, and this one does not: see lastgood.go.
+	good     mirror.GoodText
+	goodKeys []string // see onlyIn
+	forGood  Used     // the present versions there
+
 	// If the present template and values cannot be rendered, the text is made from earlier ones: see broken.go.
 	failed  *rendering     // the attempt with the present ones; nil: this rendering is that attempt
 	edition record.Version // of the template that made this text
@@ -137,6 +144,9 @@ func (r *rendering) failure() error {
 // version is Used.Version. A path that only failed renderings have read counts, too, and the text has no version of it.
 func (r *rendering) version(path string) (v record.Version, uses bool) {
 	v, uses = r.Used.Version(path)
+	if !uses {
+		v, uses = r.forGood.Version(path)
+	}
 	if !uses {
 		_, uses = r.tried.Version(path)
 	}
@@ -163,6 +173,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 			next.Used.addUnreached(r, s.remembered())
 			next.Used.addUnreached(r, next.Used.named)
 		}
+		s.readForGood(next, r, candidates)
 		return ctx.Err()
 	})
 	if err != nil {
@@ -186,7 +197,8 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if err != nil {
 		return nil, err
 	}
-	next.paths, next.latest = next.Used.paths(), next.Used.latest()
+	next.paths = outermost(append(next.Used.paths(), next.forGood.paths()...))
+	next.latest = next.Used.latest()
 	if next.failure() != nil {
 		next.tried = next.readByFailures()
 		next.paths = outermost(append(next.paths, next.tried.paths()...))
@@ -257,31 +269,35 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	return result, err
 }
 
-// fileOf returns what the mirror sees. Its version follows from the text alone, so that a write which changes nothing in the file
-// runs no command.
+// fileOf returns what the mirror sees.
 func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
-	f := mirror.File{Path: s.o.Path, Size: int64(len(r.Text)), Mode: s.o.Mode}
+	f := mirror.File{Path: s.o.Path, Version: s.versionOf(r), Size: int64(len(r.Text)), Mode: s.o.Mode}
 	if r.failed != nil {
 		f.Fault = r.failed.err.Error()
 	}
 	if s.tracks.Load() {
-		values := r.Used.values()
+		values := r.values()
 		values.SetEdition(edition)
 		f.MadeOf = values.String()
 	}
-	known := f.Mode // by which journals of all releases know the file
 	if f.Mode == 0 {
 		f.Mode, f.KeepsMode = readers(r.Mode), true
-		known = 0o644&r.Mode | 0o600
 	}
+	return f
+}
+
+// versionOf returns the version of the file. It follows from the text alone, so that a write which changes nothing in the file runs no
+// command.
+func (s *Source) versionOf(r *rendering) (v record.Version) {
+	known := cmp.Or(s.o.Mode, 0o644&r.Mode|0o600) // the mode by which journals of all releases know the file
 	sum := sha256.New()
 	if r.err != nil {
 		fmt.Fprintf(sum, "failed\n%v", r.err)
 	} else {
 		fmt.Fprintf(sum, "%04o\n%s", known, r.Text)
 	}
-	copy(f.Version.Write[:], sum.Sum(nil))
-	return f
+	copy(v.Write[:], sum.Sum(nil))
+	return v
 }
 
 // readers returns the permission bits of all who may read a file of this mode.
@@ -418,8 +434,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := make(chan error, 1)
-	var last mirror.Change                     // of that write; set before errChanged
-	if r.Used.readAny() || r.tried.readAny() { // else the store would deny the watch; what failed is tried again anyway
+	var last mirror.Change // of that write; set before errChanged
+	readAny := r.Used.readAny() || r.tried.readAny() || r.forGood.readAny()
+	if readAny { // else the store would deny the watch; what failed is tried again anyway
 		prefix := common(r.paths)
 		watching.Go(func() {
 			concerned, lasting := false, false
@@ -458,6 +475,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	if len(r.added) > 0 {
 		askKeep = time.After(askAfter)
 	}
+	good := r.good
 	for {
 		s.work.Allow(every)
 		select {
@@ -482,6 +500,11 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 			return cause, err
 		case <-pause.Beat(every):
 			if r.failure() != nil || r.Used.filesChanged() {
+				return cause, nil
+			}
+			before := good
+			good = s.goodText()
+			if good != before && !slices.Equal(s.onlyIn(good, r), r.goodKeys) {
 				return cause, nil
 			}
 		}

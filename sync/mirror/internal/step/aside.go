@@ -379,6 +379,9 @@ func (s *Stepper) publishAside(aside []difference) {
 		all[d.Path] = a
 	}
 	s.o.Gate.setAside(all)
+	if s.o.Composer != nil {
+		s.o.Gate.setPlanned(s.desired(s.o.File).MadeOf)
+	}
 }
 
 // leaveAside is leaveBehind for the files that are set aside.

@@ -58,6 +58,7 @@ type Gate struct {
 	final   bool               // an operator has confirmed it
 	asked   map[string]Planned // see Unproven
 	aside   map[string]Aside   // see SetAside
+	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
 // NewGate returns a Gate that wakes decided after each decision.
@@ -84,6 +85,20 @@ func (g *Gate) setAside(values map[string]Aside) {
 		pause.Wake(g.Changed)
 	}
 	g.aside = values
+}
+
+// HasPlanned reports whether the last plan for a composed file knew a version of one of its values. Before the first plan it returns true.
+func (g *Gate) HasPlanned(path string, v record.Version) bool {
+	g.mu.Lock()
+	planned := g.planned
+	g.mu.Unlock()
+	return planned == nil || planned()[path] == v
+}
+
+func (g *Gate) setPlanned(madeOf string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.planned = sync.OnceValue(func() Values { return ParseValues(madeOf) }) // about most plans, nobody asks
 }
 
 // Pending returns the change that is not live.
