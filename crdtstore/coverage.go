@@ -40,7 +40,7 @@ const (
 
 // Withholds reports whether the maker's rights may have kept values at or below a prefix out of the backup.
 func (c *Coverage) Withholds(prefix string) bool {
-	if c == nil || !c.Narrow || slices.ContainsFunc(c.Prefixes, func(p string) bool { return record.Covers(p, prefix) }) {
+	if c == nil || !c.Narrow || record.AnyCovers(c.Prefixes, prefix) {
 		return false
 	}
 	count, counted := c.Withheld[prefix]

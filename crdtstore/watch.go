@@ -185,7 +185,7 @@ func (w *watch) present(ctx context.Context, reset bool) error {
 	}
 	for i, p := range w.o.Prefixes {
 		err := n.List(p, w.o.Values, func(item Item) error {
-			reported := slices.ContainsFunc(w.o.Prefixes[:i], func(before string) bool { return record.Covers(before, item.Path) })
+			reported := record.AnyCovers(w.o.Prefixes[:i], item.Path)
 			if reported || ctx.Err() != nil {
 				return ctx.Err()
 			}

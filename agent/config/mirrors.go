@@ -267,7 +267,7 @@ func (c *Config) checkTriggers(k *check) {
 // prefixesOverlap reports whether one of two prefixes covers the other.
 func prefixesOverlap(a, b string) bool {
 	a, err := record.CleanPrefix(a)
-	return err == nil && (record.Covers(a, b) || record.Covers(b, a))
+	return err == nil && record.Overlap(a, b)
 }
 
 // Title is the trigger's name, or its path. It names the trigger over restarts.

@@ -164,7 +164,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 	prefix, err := record.CleanPrefix(prefix)
 	for _, s := range specs {
-		if err == nil && (record.Covers(prefix, s.Path) || record.Covers(s.Path, prefix)) {
+		if err == nil && record.Overlap(prefix, s.Path) {
 			some = append(some, s)
 		}
 	}

@@ -50,7 +50,7 @@ func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, 
 		if min(now.Sub(since), now.Sub(began)) <= overdueAfter {
 			continue
 		}
-		if last.Author == self || slices.ContainsFunc(shown(), func(p string) bool { return overlap(p, prefix) }) {
+		if last.Author == self || slices.ContainsFunc(shown(), func(p string) bool { return record.Overlap(p, prefix) }) {
 			messages[prefix] = "nobody has continued this rollout since " + since.UTC().Format(time.RFC3339) +
 				", so hosts may run different files: syncagent rollout status " + shell.Quote(prefix)
 		}

@@ -34,7 +34,7 @@ type mirrorAnswer struct {
 // takes reports whether the files of the service show a path.
 func (one *service) takes(path string) bool {
 	if one.Mode == api.ModeTemplate {
-		return slices.ContainsFunc(one.Uses, func(used string) bool { return record.Covers(used, path) })
+		return record.AnyCovers(one.Uses, path)
 	}
 	f, err := mirror.NewFilter(one.Include, one.Exclude, one.Prefix, one.Dir)
 	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(record.Relative(one.Prefix, path)))
@@ -42,7 +42,7 @@ func (one *service) takes(path string) bool {
 
 // mayShow reports whether the service has to be asked about a path. A template in the store may lie outside its prefix.
 func (one *service) mayShow(path string) bool {
-	return record.Covers(one.Prefix, path) || below(one.Uses, path)
+	return record.Covers(one.Prefix, path) || record.AnyCovers(one.Uses, path)
 }
 
 // file returns what is known of the service and a version. Until it has answered, the file counts as missing.

@@ -51,7 +51,7 @@ func holdsBack(report *apiv1.HostReport, prefixes []string, tests uint32) bool {
 		reason = "the file is not up to date"
 	}
 	return slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool {
-		concerns := slices.ContainsFunc(prefixes, func(p string) bool { return overlap(p, a.GetPrefix()) })
+		concerns := slices.ContainsFunc(prefixes, func(p string) bool { return record.Overlap(p, a.GetPrefix()) })
 		return concerns && a.GetCode() == alarmcode.MirrorHeld && strings.Contains(a.GetMessage(), reason)
 	})
 }

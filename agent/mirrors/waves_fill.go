@@ -141,20 +141,14 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 	if err != nil {
 		return nil, nil
 	}
-	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), report
+	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(readable, p.Path) }), report
 }
-
-func below(prefixes []string, path string) bool {
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return record.Covers(prefix, path) })
-}
-
-func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
 
 // answerFill answers running, for the mirrors of the same kind that work.
 func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
 	for _, w := range mirrors {
-		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && overlap(p, w.scope()) })
+		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && record.Overlap(p, w.scope()) })
 		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
 			continue
 		}
@@ -171,7 +165,7 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 			continue // it may run what the asking mirror would refuse
 		}
 		behind := slices.Clone(w.good.behind)
-		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
+		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
 		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
 	}
 	switch {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
@@ -25,7 +26,7 @@ func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 	defer g.mu.Unlock()
 	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.mirror.template, Change: waitingValues(change)}
 	for _, v := range q.GetChange() {
-		v.Command = below(g.mirror.commands, v.GetPath())
+		v.Command = record.AnyCovers(g.mirror.commands, v.GetPath())
 	}
 	return q
 }

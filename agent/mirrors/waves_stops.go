@@ -90,7 +90,7 @@ func (m *waveMemory) withStop(store staging.Store, answer *apiv1.WaveAnswer, q *
 	for _, s := range slices.Backward(m.get(ofHost).Stops) {
 		paths := slices.Collect(maps.Keys(s.Change))
 		alike := slices.Equal(s.Steps, q.GetWaves()) && s.Tests&q.GetTests()&(testsMirror|testsTemplate) != 0
-		if !alike || !slices.ContainsFunc(paths, func(p string) bool { return below(q.GetPrefixes(), p) && mayRead(p) }) {
+		if !alike || !slices.ContainsFunc(paths, func(p string) bool { return record.AnyCovers(q.GetPrefixes(), p) && mayRead(p) }) {
 			continue
 		}
 		stored, err := storedAt(store, paths)

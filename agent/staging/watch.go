@@ -66,7 +66,7 @@ func (s Store) present(o crdtstore.WatchOptions, fn func(crdtstore.Event) error)
 	defer n.Close()
 	for i, prefix := range o.Prefixes {
 		err := n.List(prefix, o.Values, func(item crdtstore.Item) error {
-			if slices.ContainsFunc(o.Prefixes[:i], func(before string) bool { return record.Covers(before, item.Path) }) {
+			if record.AnyCovers(o.Prefixes[:i], item.Path) {
 				return nil // reported already
 			}
 			return fn(crdtstore.Event{Type: crdtstore.EventPut, Item: item})

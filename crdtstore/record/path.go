@@ -3,6 +3,7 @@ package record
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -81,6 +82,14 @@ func Covers(prefix, path string) bool {
 	}
 	return strings.HasPrefix(path, prefix) && (len(path) == len(prefix) || path[len(prefix)] == '/')
 }
+
+// AnyCovers reports whether one of the prefixes covers the path.
+func AnyCovers(prefixes []string, path string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return Covers(prefix, path) })
+}
+
+// Overlap reports whether one of two clean prefixes covers the other.
+func Overlap(a, b string) bool { return Covers(a, b) || Covers(b, a) }
 
 // Prefixes yields all prefixes that cover a path, from "/" to the path itself.
 func Prefixes(path string) iter.Seq[string] {

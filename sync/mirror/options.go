@@ -159,10 +159,13 @@ func New(src Source, o Options) (*Mirror, error) {
 // state returns the mirror's part of its state directory.
 func (m *Mirror) state() statedir.State { return statedir.Of(m.disk, m.journalPath) }
 
+// DefaultMaxDelete applies if Options.MaxDelete is zero.
+const DefaultMaxDelete = 0.5
+
 func withDefaults(o Options) Options {
 	o.FileMode = cmp.Or(o.FileMode, tree.FileMode)
 	o.Recheck = cmp.Or(max(o.Recheck, 0), time.Minute)
-	o.MaxDelete = cmp.Or(o.MaxDelete, 0.5)
+	o.MaxDelete = cmp.Or(o.MaxDelete, DefaultMaxDelete)
 	o.Timeout = cmp.Or(max(o.Timeout, 0), trigger.DefaultTimeout)
 	if len(o.Probe) > 0 {
 		o.Hold = cmp.Or(max(o.Hold, 0), check.DefaultHold)

@@ -4,7 +4,6 @@ package fake
 
 import (
 	"crypto/ed25519"
-	"slices"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/record"
@@ -14,7 +13,7 @@ import (
 type OnlyBelow struct{ Read, Write, Later []string }
 
 func covered(prefixes []string, path string) bool {
-	return slices.ContainsFunc(prefixes, func(p string) bool { return record.Covers(p, path) })
+	return record.AnyCovers(prefixes, path)
 }
 
 // MayRead implements access.Rights.

@@ -304,7 +304,7 @@ func (f *Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crd
 		for _, e := range events {
 			next++
 			e.Cursor = fmt.Sprint(next)
-			if e.Type != crdtstore.EventPolicy && !slices.ContainsFunc(o.Prefixes, func(p string) bool { return record.Covers(p, e.Item.Path) }) {
+			if e.Type != crdtstore.EventPolicy && !record.AnyCovers(o.Prefixes, e.Item.Path) {
 				continue
 			}
 			if !o.Values {

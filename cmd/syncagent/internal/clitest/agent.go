@@ -187,7 +187,7 @@ func (f *Agent) below(prefixes ...string) (found []*apiv1.Entry, cursor string) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, path := range slices.Sorted(maps.Keys(f.entries)) {
-		if slices.ContainsFunc(prefixes, func(p string) bool { return record.Covers(p, path) }) {
+		if record.AnyCovers(prefixes, path) {
 			found = append(found, f.entries[path])
 		}
 	}

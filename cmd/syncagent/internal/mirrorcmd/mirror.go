@@ -32,7 +32,8 @@ func (f *mirrorOptions) follows() bool { return !f.once && !f.dryRun && f.servic
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
 	f.settings = config.DefaultMirror()
-	f.settings.Swap, f.settings.MaxDelete, f.settings.Timeout = string(mirror.SwapFiles), 0.5, config.Duration(trigger.DefaultTimeout)
+	f.settings.Swap, f.settings.MaxDelete = string(mirror.SwapFiles), mirror.DefaultMaxDelete
+	f.settings.Timeout = config.Duration(trigger.DefaultTimeout)
 	return f
 }
 
@@ -240,7 +241,7 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 			s.Unread = faults.Error()
 		}
 		for _, t := range s.Triggers { // it may be for another mirror with the same directory
-			if !record.Covers(prefix, t.Path) && !record.Covers(t.Path, prefix) {
+			if !record.Overlap(prefix, t.Path) {
 				env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)
 			}
 		}

@@ -73,7 +73,7 @@ func (d *Definition) check() error {
 	if err := unit.CheckVisible(files...); err != nil {
 		return err
 	}
-	if overlap(d.To, StateDir) {
+	if record.Overlap(d.To, StateDir) {
 		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
 	}
 	_, err := d.text()
@@ -119,12 +119,10 @@ func (d *Definition) On(name string) (Definition, error) {
 	return own, nil
 }
 
-// overlap reports whether one of two clean paths is the other, or lies below it.
-func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
-
 // collide reports whether two services cannot run on one host. A template may write into the directory of a mirror.
 func collide(a, b *unit.Service) bool {
-	return a.Unit() == b.Unit() || a.To == b.To || a.Kind == unit.Mirror && b.Kind == unit.Mirror && overlap(a.To, b.To)
+	nestedMirrors := a.Kind == unit.Mirror && b.Kind == unit.Mirror && record.Overlap(a.To, b.To)
+	return a.Unit() == b.Unit() || a.To == b.To || nestedMirrors
 }
 
 // find returns the definition of a unit; nil if there is none.

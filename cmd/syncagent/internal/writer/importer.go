@@ -381,7 +381,7 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 		}
 	})
 	left := func(path string) bool {
-		return slices.ContainsFunc(i.skipped, func(s string) bool { return record.Covers(s, path) })
+		return record.AnyCovers(i.skipped, path)
 	}
 	gone = slices.DeleteFunc(gone, left)
 	if err == nil && len(gone) > 0 {

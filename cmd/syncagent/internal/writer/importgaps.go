@@ -82,7 +82,7 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 		name := strings.TrimPrefix(v.Name, "/")
 		path := record.Join(i.prefix, name)
 		leftOut := v.Remark != "" || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
-		inScope := len(within.only) == 0 || slices.ContainsFunc(within.only, func(prefix string) bool { return record.Covers(prefix, path) })
+		inScope := len(within.only) == 0 || record.AnyCovers(within.only, path)
 		if leftOut || !inScope || seen[hashOf(path)] {
 			return nil
 		}
