@@ -295,8 +295,8 @@ var (
 	})
 	MirrorIncomplete = define(Kind{
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
-		Means: "some paths cannot be written in the directory of a mirror, or a template cannot be rendered; all other files are in " +
-			"place",
+		Means: "a check, command or probe has refused a change, a template cannot be rendered, or some paths cannot be written in the " +
+			"directory of a mirror",
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
