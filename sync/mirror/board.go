@@ -49,6 +49,16 @@ func (b *board) set(change func(*Status)) {
 	}
 }
 
+// markFilled records that a first change is live. Nothing takes that back.
+func (b *board) markFilled()    { b.filled.Store(true) }
+func (b *board) isFilled() bool { return b.filled.Load() }
+
+// beginProbe has the status say that the probe runs, until end is called.
+func (b *board) beginProbe() (end func()) {
+	b.probing.Store(true)
+	return func() { b.probing.Store(false) }
+}
+
 // post is set for the result of a pass.
 func (b *board) post(faults map[string]pathFault, held layout.Set, change func(*Status)) {
 	b.set(func(s *Status) {

@@ -85,7 +85,7 @@ func (c *commands) job(args, paths []string) check.Job {
 
 // try runs Options.Trial for changed paths.
 func (c *commands) try(ctx context.Context, paths []string) trigger.Result {
-	c.board.filled.Store(true) // the command may start a service that waits for that
+	c.board.markFilled() // the command may start a service that waits for that
 	c.ranAt = time.Now()
 	defer func() { c.ranFor = time.Since(c.ranAt) }()
 	defer c.work.Pause()() // the triggers watch their commands

@@ -227,7 +227,7 @@ func (m *Mirror) Status() Status { return m.board.get() }
 func (m *Mirror) Stalled() bool { return m.work.Stalled() }
 
 // Filled reports whether the directory has had all files since the start that it could have then.
-func (m *Mirror) Filled() bool { return m.board.filled.Load() }
+func (m *Mirror) Filled() bool { return m.board.isFilled() }
 
 // Patterns returns what Options.Include and Options.Exclude were.
 func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.o.Exclude }

@@ -35,9 +35,9 @@ func (pr *prober) gaveWay() { *pr.yields++ }
 // probe lets the triggers see the files as they are, and has judge run the probe. Meanwhile no command waits for this mirror.
 func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.Probe, context.Context) trigger.Result) trigger.Result {
 	changed := layout.NewSet(paths...)
-	pr.board.filled.Store(true)
-	pr.board.probing.Store(true)
-	defer pr.board.probing.Store(false)
+	pr.board.markFilled()
+	endProbe := pr.board.beginProbe()
+	defer endProbe()
 	pr.ledger.notify()
 	pr.o.Triggers.Ignore()
 	defer pr.o.Triggers.Changing(ctx)

@@ -353,8 +353,8 @@ func (s *session) lacksRuns() (f finding, lacks bool) {
 // probeSettings runs the probe on files that no change has had probed. A long hold is meant for waves, and would delay every host.
 func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Result {
 	_ = s.settings.note(stillOpen) // the next verdict meets the same error
-	s.board.probing.Store(true)
-	defer s.board.probing.Store(false)
+	endProbe := s.board.beginProbe()
+	defer endProbe()
 	probe := check.Probe{
 		Job: s.commands.job(s.o.Probe, paths), Hold: min(s.o.Hold, DefaultHold),
 		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },

@@ -160,7 +160,7 @@ func (s *session) report() {
 	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)
 	if now.FillHeld == "" {
-		s.board.filled.Store(true)
+		s.board.markFilled()
 	}
 	removals := maps.Clone(s.held)
 	for p := range s.retained {
