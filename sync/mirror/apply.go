@@ -213,5 +213,5 @@ func (a *applier) completeNext(p plan.Plan, files []staged) error {
 			delete(stay, f.item.Path)
 		}
 	}
-	return a.dir.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), a.dir.tree, a.o.swaps())
+	return a.dir.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), a.dir.files(), a.o.swaps())
 }

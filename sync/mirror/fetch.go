@@ -54,7 +54,7 @@ func (fe *fetcher) SameContent(ctx context.Context, items []plan.Item) (layout.S
 				return fe.todo.fail(i.Path, err)
 			}
 			i.Base, i.HasBase = plan.Base{Hash: plan.Hash(sum.Sum(nil)), Size: n}, true
-			if err := fe.dir.tree.Observe(&i); err != nil {
+			if err := fe.dir.files().Observe(&i); err != nil {
 				return fe.todo.fail(i.Path, err)
 			}
 			if i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase {

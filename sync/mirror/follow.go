@@ -149,7 +149,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		select {
 		case <-expired:
 		case <-pause.Beat(rootCheckEvery):
-			if s.root.Check() == nil { // else the next pass meets the error
+			if s.dir.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}
 		case <-s.generations.unshareTime():

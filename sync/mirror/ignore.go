@@ -29,7 +29,7 @@ func (s *session) examine(i *plan.Item) error {
 		}
 		return nil
 	}
-	err := s.observe(i)
+	err := s.dir.observe(i)
 	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
 	if !i.Unchanged() && s.isRendered(i.Path) {
 		i.Ignored = true
@@ -49,7 +49,7 @@ func (s *session) isRendered(path string) bool {
 	if s.o.File != "" {
 		return false
 	}
-	dir, err := s.top.Open(layout.Parent(path))
+	dir, err := s.dir.top.Open(layout.Parent(path))
 	if err != nil {
 		return false
 	}
@@ -66,7 +66,7 @@ func (s *session) release(items []plan.Item) error {
 	var o journal.Outcome
 	for _, i := range items {
 		delete(s.dirty, i.Path)
-		s.forgetContent(i.Path)
+		s.dir.forgetContent(i.Path)
 		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
 	}
 	return s.j.Append(journal.Record{Done: &o})

@@ -87,7 +87,7 @@ func (s *session) markBelow(dir string) error {
 	if dir != "." && (s.filter.SkipsDir(dir) || s.leavesOut(dir, true)) {
 		return nil
 	}
-	entries, err := s.tree.Entries(dir)
+	entries, err := s.dir.files().Entries(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, tree.ErrFileInWay): // no directory
 		return nil

@@ -86,7 +86,7 @@ func (g *mountGuard) tookFiles(mount string, unmounted bool, confirmed layout.Se
 	return slices.ContainsFunc(paths, func(path string) bool {
 		i := plan.Item{Path: path}
 		i.Base, i.HasBase = g.j.Base(path)
-		missing := g.dir.tree.Observe(&i) != nil || i.OnDisk.Kind != plan.Regular
+		missing := g.dir.files().Observe(&i) != nil || i.OnDisk.Kind != plan.Regular
 		return missing || (unmounted && !i.OnDisk.SameAsBase)
 	})
 }

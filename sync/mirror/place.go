@@ -95,11 +95,11 @@ func (pl *placer) place(files []staged) error {
 				if general := pl.todo.fail(f.item.Path, err); general != nil {
 					return general
 				}
-				_ = pl.dir.tree.Discard(f.temp) // the next sweep will find it
+				_ = pl.dir.files().Discard(f.temp) // the next sweep will find it
 			}
 			fault.Point("mirror.renamed")
 		}
-		if err := pl.dir.tree.Sync(); err != nil {
+		if err := pl.dir.files().Sync(); err != nil {
 			return err
 		}
 		fault.Point("mirror.in-place")
@@ -127,7 +127,7 @@ func (pl *placer) takenOverDirs(files []staged) (dirs []string) {
 		}
 		for d := layout.Parent(f.item.Path); !seen[d]; d = layout.Parent(d) {
 			seen[d] = true
-			if !pl.j.MadeDir(d) && pl.dir.tree.IsPlainDir(d) {
+			if !pl.j.MadeDir(d) && pl.dir.files().IsPlainDir(d) {
 				dirs = append(dirs, d)
 			}
 		}
@@ -160,7 +160,7 @@ func (pl *placer) makeDirs(items []plan.Item) ([]plan.Item, error) {
 
 // blocked returns why no file can be put at the item's path, though the files in leaving go. fs.ErrNotExist: its directory is not there.
 func (pl *placer) blocked(i plan.Item, leaving layout.Set) error {
-	d, err := pl.dir.tree.Open(layout.Parent(i.Path))
+	d, err := pl.dir.files().Open(layout.Parent(i.Path))
 	if errors.Is(err, tree.ErrFileInWay) && leaving.HasAncestorOf(i.Path) {
 		return nil
 	}
@@ -174,7 +174,7 @@ func (pl *placer) blocked(i plan.Item, leaving layout.Set) error {
 	if err != nil {
 		return err
 	}
-	if pl.dir.tree.Walk(i.Path, func(path string) error {
+	if pl.dir.files().Walk(i.Path, func(path string) error {
 		if leaving[path] {
 			return nil
 		}
@@ -274,7 +274,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	at := i.Path
 	if pl.o.allOrNothing() {
 		at = layout.NextDir + "/" + i.Path
-		if err := pl.dir.top.MakeStagingDirs(layout.Parent(i.Path), pl.dir.tree, pl.o.swaps()); err != nil {
+		if err := pl.dir.top.MakeStagingDirs(layout.Parent(i.Path), pl.dir.files(), pl.o.swaps()); err != nil {
 			return staged{}, err
 		}
 	}
@@ -313,15 +313,15 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 // one file it also gives the owner and group, where the mirror has none.
 func (pl *placer) inherit(i plan.Item, staged fsys.File) error {
 	delete(pl.todo.lostAttributes, i.Path)
-	if info, err := pl.dir.tree.Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
+	if info, err := pl.dir.files().Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
 		return nil //nolint:nilerr // there is none
 	}
 	if pl.o.File != "" {
-		if err := pl.dir.tree.KeepOwner(i.Path, staged, i.Desired.Mode); err != nil {
+		if err := pl.dir.files().KeepOwner(i.Path, staged, i.Desired.Mode); err != nil {
 			return err
 		}
 	}
-	old, err := pl.dir.tree.OpenFile(i.Path)
+	old, err := pl.dir.files().OpenFile(i.Path)
 	if err != nil {
 		return nil //nolint:nilerr // it is gone meanwhile, or not ours to read
 	}
@@ -339,7 +339,7 @@ func (pl *placer) setModTime(i plan.Item) {
 	if pl.o.publishes() || i.Desired.Version.HLC == 0 || i.OnDisk.ModTime.Equal(at) {
 		return
 	}
-	if d, err := pl.dir.tree.Open(layout.Parent(i.Path)); err == nil {
+	if d, err := pl.dir.files().Open(layout.Parent(i.Path)); err == nil {
 		_ = d.Touch(layout.Name(i.Path), at) // the file of another user keeps its time
 	}
 }
@@ -373,7 +373,7 @@ func (pl *placer) writable(p plan.Plan) ([]plan.Item, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
 			return err
 		}
-		if pl.dir.live != nil { // the name in the root becomes a link
+		if pl.dir.hasLive() { // the name in the root becomes a link
 			if info, err := pl.dir.root.Dir.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
 				return tree.ErrDirInWay
 			}

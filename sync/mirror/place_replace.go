@@ -20,17 +20,17 @@ import (
 func (pl *placer) putInPlace(f staged) error {
 	var err error
 	if f.item.OnDisk.Kind == plan.Directory {
-		err = pl.dir.tree.RemoveEmptyDirs(f.item.Path)
+		err = pl.dir.files().RemoveEmptyDirs(f.item.Path)
 	}
 	switch {
 	case err != nil:
 		return err
 	case pl.o.Mode != ModeBoth:
-		return pl.dir.tree.Move(f.temp, f.item.Path)
+		return pl.dir.files().Move(f.temp, f.item.Path)
 	case f.item.OnDisk.Kind == plan.Directory:
 		err = tree.ErrChanged // what is there now was not seen yet
 	default:
-		err = pl.dir.tree.ReplaceObserved(f.item, f.temp)
+		err = pl.dir.files().ReplaceObserved(f.item, f.temp)
 	}
 	if errors.Is(err, tree.ErrChanged) {
 		pl.settler.wait(f.item.Path, 0) // an edit: look again
@@ -44,9 +44,9 @@ func (pl *placer) removeFile(i plan.Item) error {
 		return nil // it is gone already, and only its trial was missing
 	}
 	if pl.o.Mode != ModeBoth {
-		return pl.dir.tree.Remove(i.Path)
+		return pl.dir.files().Remove(i.Path)
 	}
-	err := pl.dir.tree.RemoveObserved(i)
+	err := pl.dir.files().RemoveObserved(i)
 	if errors.Is(err, tree.ErrChanged) {
 		pl.settler.wait(i.Path, 0)
 	}
@@ -58,7 +58,7 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 	missing, unmade := layout.Set{}, map[string]error{}
 	for _, path := range paths {
 		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
-			if _, err := pl.dir.tree.Open(d); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := pl.dir.files().Open(d); !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
 			missing[d] = true
@@ -74,7 +74,7 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 	}
 	fault.Point("mirror.directories-noted")
 	for _, d := range dirs {
-		err := pl.dir.tree.MakeDir(d)
+		err := pl.dir.files().MakeDir(d)
 		if err != nil && unmade[layout.Parent(d)] != nil {
 			err = unmade[layout.Parent(d)]
 		}
@@ -90,7 +90,7 @@ func (pl *placer) removeDirs(idle layout.Set, o *journal.Outcome) {
 	dirs := slices.Sorted(maps.Keys(idle))
 	slices.Reverse(dirs) // children first
 	for _, d := range dirs {
-		gone, err := pl.dir.tree.RemoveDir(d)
+		gone, err := pl.dir.files().RemoveDir(d)
 		if err != nil {
 			pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", d, "error", err)
 		}

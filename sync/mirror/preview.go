@@ -60,15 +60,15 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 	if err != nil {
 		return nil, err
 	}
-	s.attach(root, s.owner.numbers(), map[string]plan.Fingerprint{})
-	defer s.closeDirs()
-	if s.root != nil {
-		defer s.root.Close() //nolint:errcheck // opened for reading
-		defer s.closeLive()
+	s.dir.attach(root, s.owner.numbers(), map[string]plan.Fingerprint{})
+	defer s.dir.closeDirs()
+	if s.dir.root != nil {
+		defer s.dir.root.Close() //nolint:errcheck // opened for reading
+		defer s.dir.closeLive()
 		if err := s.generations.openLive(); err != nil {
 			return nil, err
 		}
-		if s.root.HadMarker {
+		if s.dir.root.HadMarker {
 			var found journal.Record // what the mirror would find, since it has lost its journal
 			if err := s.adoptFiles(&found); err != nil {
 				return nil, err

@@ -150,11 +150,11 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	switch {
 	case e.large && hashed:
-		e.base, err = pub.dir.tree.Sum(i.Path, i.OnDisk.Fingerprint)
+		e.base, err = pub.dir.files().Sum(i.Path, i.OnDisk.Fingerprint)
 	case e.large:
 		e.base.Size = i.OnDisk.Size // the hash comes with the only reading of the file, in write
 	default:
-		e.Value, err = pub.dir.tree.Read(i.Path, i.OnDisk.Fingerprint)
+		e.Value, err = pub.dir.files().Read(i.Path, i.OnDisk.Fingerprint)
 		e.base = plan.Base{Hash: sha256.Sum256(e.Value), Size: int64(len(e.Value))}
 	}
 	if err != nil {
@@ -219,7 +219,7 @@ func (pub *publisher) put(ctx context.Context, batch []edit) error {
 	var content *tree.UnchangedFile
 	if batch[0].large {
 		var err error
-		content, err = pub.dir.tree.OpenUnchanged(batch[0].item.Path, batch[0].item.OnDisk.Fingerprint)
+		content, err = pub.dir.files().OpenUnchanged(batch[0].item.Path, batch[0].item.OnDisk.Fingerprint)
 		if err != nil {
 			return fmt.Errorf("%w: %w", errUnread, err)
 		}
@@ -362,12 +362,12 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 	aside, err := pub.linkCopy(i)
 	if mode := narrowed(i.OnDisk.Mode, i.Desired.Mode); err == nil && mode != i.OnDisk.Mode { // an editor may have widened a key
-		err = pub.dir.tree.Chmod(aside, mode)
+		err = pub.dir.files().Chmod(aside, mode)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return pub.todo.fail(i.Path, err)
 	}
-	if err := pub.dir.tree.Observe(&i); err != nil { // the link changed the time
+	if err := pub.dir.files().Observe(&i); err != nil { // the link changed the time
 		return pub.todo.fail(i.Path, err)
 	}
 	p.Write = append(p.Write, i)
@@ -380,11 +380,11 @@ func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 func (pub *publisher) linkCopy(i plan.Item) (string, error) {
 	for at := i.OnDisk.ModTime; ; at = at.Add(time.Millisecond) {
 		aside := layout.ConflictCopy(i.Path, pub.o.ConflictCopy, at)
-		info, err := pub.dir.tree.Lstat(aside)
+		info, err := pub.dir.files().Lstat(aside)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			pub.settler.wait(aside, 0)
-			return aside, pub.dir.tree.Link(i.Path, aside)
+			return aside, pub.dir.files().Link(i.Path, aside)
 		case err != nil || tree.FingerprintOf(info).Inode == i.OnDisk.Fingerprint.Inode:
 			return aside, err
 		}

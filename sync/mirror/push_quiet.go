@@ -92,7 +92,7 @@ func (st *settler) beingWritten(i plan.Item) bool {
 	if i.OnDisk.Kind != plan.Regular || !mayWait || leftAlone {
 		return false
 	}
-	if open, known := st.dir.tree.OpenForWriting(i.Path); known {
+	if open, known := st.dir.files().OpenForWriting(i.Path); known {
 		return open
 	}
 	return !st.local.OpenSince(i.Path).IsZero()

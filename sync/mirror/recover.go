@@ -46,7 +46,7 @@ func (r recovery) run() error {
 			return fmt.Errorf("recover: %w", err)
 		}
 		if f.Temp != "" && r.o.Mode != ModeBoth { // there, somebody may have edited the file since
-			err = r.dir.tree.Move(f.TempPath(), f.Path)
+			err = r.dir.files().Move(f.TempPath(), f.Path)
 		}
 		gone := errors.Is(err, fs.ErrNotExist) || r.o.Mode == ModeBoth
 		if gone {
@@ -65,10 +65,10 @@ func (r recovery) run() error {
 		default:
 			r.o.Log.Warn("a file could not be put in place after a crash", "dir", r.o.Dir, "path", f.Path, "error", err)
 		}
-		_ = r.dir.tree.Discard(f.TempPath()) // the sweep will find it
+		_ = r.dir.files().Discard(f.TempPath()) // the sweep will find it
 		o.Failed = append(o.Failed, f.Path)
 	}
-	if err := r.dir.tree.Sync(); err != nil {
+	if err := r.dir.files().Sync(); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 	fault.Point("mirror.recovered")
@@ -78,7 +78,7 @@ func (r recovery) run() error {
 // stagedIsMissing reports whether a staged file is not at its path. If it is not beside it either, a power cut undid the rename.
 func (r recovery) stagedIsMissing(path string, b plan.Base) (bool, error) {
 	i := plan.Item{Path: path, Base: b, HasBase: true}
-	err := r.dir.tree.Observe(&i)
+	err := r.dir.files().Observe(&i)
 	return !i.OnDisk.SameAsBase, err
 }
 
@@ -88,23 +88,23 @@ func (r recovery) stagedIsMissing(path string, b plan.Base) (bool, error) {
 func (r recovery) restoreReplaced(f journal.File) (bool, error) {
 	i := plan.Item{Path: f.TempPath()}
 	i.Base, i.HasBase = r.j.Base(f.Path)
-	if err := r.dir.tree.Observe(&i); err != nil || !i.HasBase || i.OnDisk.Kind != plan.Regular || i.OnDisk.SameAsBase {
+	if err := r.dir.files().Observe(&i); err != nil || !i.HasBase || i.OnDisk.Kind != plan.Regular || i.OnDisk.SameAsBase {
 		return false, err
 	}
-	return true, r.dir.tree.Move(i.Path, f.Path)
+	return true, r.dir.files().Move(i.Path, f.Path)
 }
 
 // restoreRemoved puts back the files that were taken away and not removed yet. The next pass decides about them again.
 func (r recovery) restoreRemoved() error {
 	for _, path := range filesOf(r.j) {
 		removed := layout.Join(layout.Parent(path), layout.RemovedName(path))
-		err := r.dir.tree.Link(removed, path) // a newer file stays; the sweep removes the other name
+		err := r.dir.files().Link(removed, path) // a newer file stays; the sweep removes the other name
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			err = r.dir.tree.Move(removed, path) // a file of another user may not get a second name
+			err = r.dir.files().Move(removed, path) // a file of another user may not get a second name
 		}
 		if fsys.AffectsAll(err) { // the next pass reports a directory that cannot be opened
 			return err
 		}
 	}
-	return r.dir.tree.Sync()
+	return r.dir.files().Sync()
 }

@@ -21,7 +21,7 @@ func (s *session) begin() error {
 	if s.guarded && s.j.Summary().Fill == journal.Filled {
 		n.Fill = new(journal.FirstFill)
 	}
-	if s.root.HadMarker {
+	if s.dir.root.HadMarker {
 		if err := s.adoptFiles(&n); err != nil {
 			return err
 		}
@@ -35,15 +35,15 @@ func (s *session) adoptFiles(n *journal.Record) error {
 	if s.o.Mode == ModePush { // there, the directory decides
 		return nil
 	}
-	if to, err := s.root.Dir.Readlink(layout.LiveLink); err == nil && layout.IsGeneration(to) {
-		live, err := openGeneration(s.root.Dir, to)
+	if to, err := s.dir.root.Dir.Readlink(layout.LiveLink); err == nil && layout.IsGeneration(to) {
+		live, err := openGeneration(s.dir.root.Dir, to)
 		if err != nil {
 			return err
 		}
 		if live != nil {
 			defer live.Close() //nolint:errcheck // opened for reading
 			n.Swap, n.Done = &journal.Swap{Dir: to}, &journal.Outcome{}
-			defer s.lookInto(live)()
+			defer s.dir.lookInto(live)()
 		}
 	}
 	if s.o.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
@@ -59,10 +59,10 @@ func (s *session) adoptFiles(n *journal.Record) error {
 			continue
 		}
 		i := plan.Item{Path: path}
-		err := s.tree.Observe(&i)
+		err := s.dir.files().Observe(&i)
 		if err == nil && i.OnDisk.Kind == plan.Regular {
 			var b plan.Base
-			b, err = s.tree.Sum(path, i.OnDisk.Fingerprint)
+			b, err = s.dir.files().Sum(path, i.OnDisk.Fingerprint)
 			if err == nil {
 				n.Base = append(n.Base, journal.NewFile(path, "", b))
 			}

@@ -36,7 +36,7 @@ func (pl *placer) removeFiles(remove, forget []plan.Item) error {
 		gone(i)
 	}
 	pl.removeDirs(pl.idleAbove(paths), &o)
-	if err := pl.dir.tree.Sync(); err != nil {
+	if err := pl.dir.files().Sync(); err != nil {
 		return err
 	}
 	return pl.ledger.record(journal.Record{}, o, nil)
@@ -67,7 +67,7 @@ func (pl *placer) removeIdleDirs(never []string) error {
 	if len(o.Unmade) == 0 {
 		return nil
 	}
-	if err := pl.dir.tree.Sync(); err != nil {
+	if err := pl.dir.files().Sync(); err != nil {
 		return err
 	}
 	return pl.ledger.record(journal.Record{}, o, nil)

@@ -71,7 +71,7 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 	if f.temp == "" || isOwn(f.item) {
 		return nil
 	}
-	from, i := k.dir.tree, plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
+	from, i := k.dir.files(), plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
 	if k.o.swaps() && f.item.OnDisk.Kind == plan.Absent { // a link will take the place of what is in the root
 		from = k.dir.top
 		if name := layout.First(i.Path); name != i.Path {
@@ -141,7 +141,7 @@ func (k *keeper) isReplaced(f savedFile) bool {
 	if base, _ := k.j.Base(f.item); base.Version == f.by {
 		return true
 	}
-	from := k.dir.tree
+	from := k.dir.files()
 	if f.inRoot {
 		from = k.dir.top
 	}
@@ -177,7 +177,7 @@ func (k *keeper) displaces(i plan.Item) bool {
 	if !k.o.keepsEdits() || i.OnDisk.SameAsBase || i.Base.Left != nil {
 		return false
 	}
-	return i.OnDisk.Kind == plan.Absent || displaced.InTheWay(k.dir.tree, i.Path)
+	return i.OnDisk.Kind == plan.Absent || displaced.InTheWay(k.dir.files(), i.Path)
 }
 
 // restoreDisplaced puts back what a rollout has replaced that is taken back.

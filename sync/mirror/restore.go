@@ -51,7 +51,7 @@ func (rs *restorer) openBackup() (*tree.Tree, error) {
 
 // save saves the entry at a path; false if there is none, or a directory.
 func (rs *restorer) save(path string, to *tree.Tree) (bool, error) {
-	info, err := rs.dir.tree.Lstat(path)
+	info, err := rs.dir.files().Lstat(path)
 	absent := errors.Is(err, fs.ErrNotExist) || tree.IsObstacle(err)
 	if absent || (err == nil && info.IsDir()) {
 		return false, nil
@@ -59,7 +59,7 @@ func (rs *restorer) save(path string, to *tree.Tree) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return true, rs.dir.tree.Save(path, to, path)
+	return true, rs.dir.files().Save(path, to, path)
 }
 
 // backUp saves every file that the change replaces or removes, and records in the journal that the change is on trial. A path
@@ -159,7 +159,7 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 		}
 	}
 	for d := range idle { // what a crash left in them would be in the way
-		if err := rs.dir.tree.Sweep(d, false); err != nil {
+		if err := rs.dir.files().Sweep(d, false); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 			return err
 		}
 	}
-	if err := rs.dir.tree.Sync(); err != nil {
+	if err := rs.dir.files().Sync(); err != nil {
 		return err
 	}
 	fault.Point("mirror.rolled-back")
@@ -208,7 +208,7 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 		}
 		old.Base, old.HasBase, kept.Base, kept.HasBase = base, true, base, true
 	}
-	if err := errors.Join(rs.dir.tree.Observe(&i), rs.dir.tree.Observe(&old), saved.Observe(&kept)); err != nil {
+	if err := errors.Join(rs.dir.files().Observe(&i), rs.dir.files().Observe(&old), saved.Observe(&kept)); err != nil {
 		return err
 	}
 	backAlready := old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase && !i.OnDisk.SameAsBase
@@ -216,7 +216,7 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 	case t.Saved && kept.OnDisk.Kind == plan.Absent && !old.OnDisk.SameAsBase:
 		return errLost
 	case t.Saved && (kept.SameFileAs(&i) || backAlready): // it was never replaced, or put back before a crash
-		rs.dir.tree.MarkUnsynced(layout.Parent(t.Path))
+		rs.dir.files().MarkUnsynced(layout.Parent(t.Path))
 		return nil
 	case rs.o.keepsEdits() && i.Edited():
 		return tree.ErrChanged
@@ -228,12 +228,12 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 		return tree.ErrDirInWay
 	}
 	temp := layout.TempBeside(t.Path)
-	err := saved.Save(t.Path, rs.dir.tree, temp)
+	err := saved.Save(t.Path, rs.dir.files(), temp)
 	if err == nil {
 		err = rs.placer.putInPlace(staged{item: i, temp: temp})
 	}
 	if err != nil {
-		_ = rs.dir.tree.Discard(temp) // the sweep will find it
+		_ = rs.dir.files().Discard(temp) // the sweep will find it
 	}
 	return err
 }
@@ -249,7 +249,7 @@ func (rs *restorer) makeOldDirs(kept []string) error {
 			return err
 		}
 	}
-	return rs.dir.tree.Sync() // a file must not move into a directory that a power cut takes away
+	return rs.dir.files().Sync() // a file must not move into a directory that a power cut takes away
 }
 
 // asBefore returns the outcome of a rollback: the bases before the change, and the paths that had none. Left are those that are not back.

@@ -114,19 +114,19 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 
 // header returns the first line of the journal for the directory as it is now.
 func (s *session) header() (h journal.Header, err error) {
-	info, err := s.root.Dir.Stat()
+	info, err := s.dir.root.Dir.Stat()
 	if err != nil {
 		return h, fmt.Errorf("open mirror: %w", err)
 	}
 	h = journal.Header{
-		Format: journal.Format, ID: s.root.ID, Prefix: s.o.Prefix, Dir: s.o.Dir, Mount: s.disk.MountPoint(s.o.Dir),
+		Format: journal.Format, ID: s.dir.root.ID, Prefix: s.o.Prefix, Dir: s.o.Dir, Mount: s.disk.MountPoint(s.o.Dir),
 		Real: fsys.Resolve(s.o.Dir), Inode: fsys.Inode(info),
 	}
 	if isName(s.o.Owner) {
-		h.User, h.UID = s.o.Owner, s.ids.user
+		h.User, h.UID = s.o.Owner, s.dir.ids.user
 	}
 	if isName(s.o.Group) {
-		h.Group, h.GID = s.o.Group, s.ids.group
+		h.Group, h.GID = s.o.Group, s.dir.ids.group
 	}
 	return h, nil
 }
@@ -137,7 +137,7 @@ func (s *session) noteRoot() error {
 	if err != nil || h == s.j.Summary().Header {
 		return err
 	}
-	s.owner.follow(s.j.Summary().Header, h, s.j, s.top)
+	s.owner.follow(s.j.Summary().Header, h, s.j, s.dir.top)
 	return s.j.Append(journal.Record{Mirror: &h})
 }
 

@@ -23,7 +23,6 @@ import (
 // results. Its parts do the rest; parts.go makes them.
 type session struct {
 	site
-	*workdir
 	*worklist
 
 	// These outlast the session. A preview has no series, settings and delay.
@@ -77,7 +76,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if err != nil {
 		return nil, "", err
 	}
-	s.attach(root, s.owner.numbers(), m.verified)
+	s.dir.attach(root, s.owner.numbers(), m.verified)
 	if j.Summary().Header.ID == "" {
 		err = s.begin()
 	} else {
@@ -108,10 +107,10 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 }
 
 func (m *Mirror) close(s *session) error {
-	s.closeDirs()
-	s.closeLive()
-	m.unmarked.Store(s.root.Unmarked)
-	return errors.Join(s.saveExpiries(), s.root.Close())
+	s.dir.closeDirs()
+	s.dir.closeLive()
+	m.unmarked.Store(s.dir.root.Unmarked)
+	return errors.Join(s.saveExpiries(), s.dir.root.Close())
 }
 
 // list reads the state of the source and marks every path.
@@ -152,8 +151,8 @@ func (s *session) markAll() {
 
 // sweep removes what crashes have left in the directories that we use.
 func (s *session) sweep() error {
-	defer s.top.CloseDirs()
-	if err := errors.Join(s.top.ClearDir(layout.NextDir), s.restorer.clearBackup()); err != nil { // nothing is on trial any more
+	defer s.dir.top.CloseDirs()
+	if err := errors.Join(s.dir.top.ClearDir(layout.NextDir), s.restorer.clearBackup()); err != nil { // nothing is on trial any more
 		return fmt.Errorf("sweep: %w", err)
 	}
 	made := s.j.Dirs()
@@ -168,7 +167,7 @@ func (s *session) sweep() error {
 		}
 	}
 	for d := range dirs {
-		if err := s.top.Sweep(d, made[d]); err != nil {
+		if err := s.dir.top.Sweep(d, made[d]); err != nil {
 			if fsys.AffectsAll(err) {
 				return fmt.Errorf("sweep %s: %w", d, err)
 			}
@@ -182,9 +181,9 @@ func (s *session) sweep() error {
 func (s *session) pass(ctx context.Context) (err error) {
 	s.outdated = 0
 	s.moveExpiries()
-	defer s.closeDirs()
+	defer s.dir.closeDirs()
 	defer s.ledger.notify()
-	if err := errors.Join(s.root.Check(), s.generations.checkLive()); err != nil {
+	if err := errors.Join(s.dir.root.Check(), s.generations.checkLive()); err != nil {
 		return err
 	}
 	confirmed := s.board.confirmedRemovals()
@@ -234,7 +233,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 func (s *session) tidy() error {
 	err := s.j.Flush()
 	if s.retired {
-		s.generations.dropRetired(s.root.Dir)
+		s.generations.dropRetired(s.dir.root.Dir)
 	}
 	return err
 }

@@ -67,16 +67,7 @@ func (g *generations) checkLive() error {
 		return nil
 	}
 	dir := g.j.Summary().Generation
-	if g.dir.live == nil {
-		return fmt.Errorf("check %s: %w", dir, fs.ErrNotExist) // the next session begins with an empty one
-	}
-	open, err := g.dir.live.Stat()
-	named, gone := g.dir.root.Dir.Lstat(dir)
-	err = errors.Join(err, gone)
-	if err == nil && !fsys.SameFile(open, named) {
-		err = tree.ErrChanged
-	}
-	if err != nil {
+	if err := g.dir.checkLive(dir); err != nil {
 		return fmt.Errorf("check %s: %w", dir, err)
 	}
 	if to, err := g.dir.root.Dir.Readlink(layout.LiveLink); err != nil || to != dir {
@@ -110,7 +101,7 @@ func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool)
 // remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.
 func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
 	stay := layout.Set{}
-	if err := g.dir.tree.Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
+	if err := g.dir.files().Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
 		return nil, fmt.Errorf("list the files shown: %w", err)
 	}
 	for _, i := range p.Removals() {
@@ -257,10 +248,10 @@ func (g *generations) earlyLinks(files []staged) error {
 // links makes every name of the live generation a link in the root, and removes links that lead nowhere any more. What somebody else
 // put in place of a link is a local change, see observe; force returns the names where it is replaced.
 func (g *generations) links(force func(name string) bool) error {
-	if g.dir.live == nil {
+	if !g.dir.hasLive() {
 		return nil
 	}
-	names, err := g.dir.live.Entries()
+	names, err := g.dir.liveEntries()
 	if err != nil {
 		return fmt.Errorf("list the files shown: %w", err)
 	}
@@ -325,7 +316,7 @@ func (g *generations) replaceDir(name string) error {
 // convert changes the root to the layout of Options.Swap, if it has the other one.
 func (g *generations) convert() error {
 	switch {
-	case g.o.swaps() && g.dir.live == nil:
+	case g.o.swaps() && !g.dir.hasLive():
 		return g.swapIn()
 	case !g.o.swaps() && g.j.Summary().Generation != "":
 		return g.swapOut()
@@ -346,7 +337,7 @@ func (g *generations) swapIn() error {
 				paths = append(paths, path)
 			}
 		})
-		if err := g.dir.top.LinkStaged("", paths, g.dir.tree, true); err != nil {
+		if err := g.dir.top.LinkStaged("", paths, g.dir.files(), true); err != nil {
 			return fmt.Errorf("make a first generation: %w", err)
 		}
 	}
@@ -372,8 +363,8 @@ func (g *generations) swapOut() error {
 	if err := g.j.Append(journal.Record{Made: slices.Sorted(maps.Keys(dirs))}); err != nil {
 		return err
 	}
-	if g.dir.live != nil {
-		entries, err := g.dir.live.Entries()
+	if g.dir.hasLive() {
+		entries, err := g.dir.liveEntries()
 		if err != nil {
 			return err
 		}
@@ -419,5 +410,5 @@ func (g *generations) moveOut(name string) error {
 	if _, err := g.dir.root.Dir.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err // a local change has the name
 	}
-	return g.dir.live.Rename(name, g.dir.root.Dir, name)
+	return g.dir.moveToRoot(name)
 }

@@ -75,7 +75,7 @@ func (t *twinFinder) isDesired(path string) bool {
 func (t *twinFinder) isOneFile(group []string) bool {
 	var found []string
 	for _, path := range group {
-		if _, err := t.dir.tree.Lstat(path); err == nil {
+		if _, err := t.dir.files().Lstat(path); err == nil {
 			found = append(found, path)
 		}
 	}
@@ -122,7 +122,7 @@ func (t *twinFinder) isAlias(path string) bool {
 		dir := layout.Parent(path)
 		if t.listed[dir] == nil {
 			t.listed[dir] = layout.Set{}
-			entries, _ := t.dir.tree.Entries(dir) // without them the paths count as one, which removes nothing
+			entries, _ := t.dir.files().Entries(dir) // without them the paths count as one, which removes nothing
 			for _, e := range entries {
 				t.listed[dir][e.Name()] = true
 			}

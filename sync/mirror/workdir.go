@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"io/fs"
 
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
@@ -11,14 +12,16 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// workdir is the open directory of a session. Other parts read its handles, and only its methods change them.
+// workdir is the open directory of a session, and belongs to the session's goroutine.
 type workdir struct {
+	// These never change after attach, so other parts use them directly.
 	root *rootdir.Root // nil: a preview has found no directory
 	top  *tree.Tree    // of the root
-	tree *tree.Tree    // of the files: the same, or that of the live generation
-	live fsys.Dir      // the live generation; nil: none
+	ids  ids           // of new files
 
-	ids      ids // of new files
+	// These change, and only the methods below use them.
+	tree     *tree.Tree // of the files: top, or that of the live generation
+	live     fsys.Dir   // the live generation; nil: none
 	verified map[string]plan.Fingerprint
 }
 
@@ -30,6 +33,29 @@ func (d *workdir) attach(root *rootdir.Root, owner ids, verified map[string]plan
 		d.top.Root = root.Dir
 	}
 	d.tree = d.top
+}
+
+// files returns the tree that has the mirrored files now. Do not keep it: a swap of generations closes it.
+func (d *workdir) files() *tree.Tree { return d.tree }
+
+// hasLive reports whether the files are in a generation. Only then may liveEntries and moveToRoot be called.
+func (d *workdir) hasLive() bool { return d.live != nil }
+
+func (d *workdir) liveEntries() ([]fs.DirEntry, error) { return d.live.Entries() }
+func (d *workdir) moveToRoot(name string) error        { return d.live.Rename(name, d.root.Dir, name) }
+
+// checkLive returns an error unless the open generation is still the directory of that name.
+func (d *workdir) checkLive(generation string) error {
+	if d.live == nil {
+		return fs.ErrNotExist // the next session begins with an empty one
+	}
+	open, err := d.live.Stat()
+	named, gone := d.root.Dir.Lstat(generation)
+	err = errors.Join(err, gone)
+	if err == nil && !fsys.SameFile(open, named) {
+		return tree.ErrChanged
+	}
+	return err
 }
 
 // openLive sets d.tree to that of a generation, or of the root if the name is empty.
