@@ -70,7 +70,7 @@ func (a *applier) endStep(err error) error {
 	}
 	a.settings.stepEnded(end)
 	end.InTurn = a.stepper.InTurn() && !end.Undone
-	end.Incomplete = err != nil || a.todo.outdated > 0 || a.stepper.Incomplete()
+	end.Incomplete = err != nil || a.todo.outdatedWrites() > 0 || a.stepper.Incomplete()
 	if t, ok := a.src.(Templated); ok {
 		end.Template = t.TemplateDigest()
 	}
@@ -102,12 +102,12 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	outdated := a.todo.outdated
+	outdated := a.todo.outdatedWrites()
 	files, err := a.placer.stageAll(ctx, p.Write, a.onTrial())
 	if err != nil {
 		return err
 	}
-	if a.todo.outdated > outdated {
+	if a.todo.outdatedWrites() > outdated {
 		return nil // all or nothing: the watch is about to report what is gone
 	}
 	if rest, dropped := a.placer.withoutFailedWrites(p); dropped {

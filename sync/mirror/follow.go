@@ -42,8 +42,8 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		if err := s.tidy(); err != nil {
 			return err
 		}
-		complete := s.outdated == 0 && !s.settler.unsettled()
-		givesUp := s.outdated > 0 && passes > maxPasses
+		complete := s.todo.outdatedWrites() == 0 && !s.settler.unsettled()
+		givesUp := s.todo.outdatedWrites() > 0 && passes > maxPasses
 		if complete || givesUp {
 			break
 		}
@@ -55,14 +55,14 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		}
 	}
 	s.generations.unshareOld(func() bool { return ctx.Err() == nil })
-	if s.outdated > 0 {
+	if s.todo.outdatedWrites() > 0 {
 		return fmt.Errorf("mirror %s: %w: the source changes all the time", m.o.Dir, ErrIncomplete)
 	}
 	for _, p := range s.settler.waiting() {
-		s.failing[p] = "it changes all the time"
+		s.todo.setFailing(p, "it changes all the time")
 	}
 	err = s.result()
-	if output := s.commands.output(s.failing); err != nil && output != "" {
+	if output := s.commands.output(s.todo.found().failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -118,7 +118,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if err := s.trySettings(ctx); err != nil {
 			return synced, err
 		}
-		if s.outdated == 0 {
+		if s.todo.outdatedWrites() == 0 {
 			box.Placed()
 		}
 		if err := s.tidy(); err != nil {
@@ -128,9 +128,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		switch {
 		case s.settler.unsettled():
 			again = time.After(max(s.settleFor, watchWait))
-		case s.outdated > 0 && waits == maxPasses:
+		case s.todo.outdatedWrites() > 0 && waits == maxPasses:
 			return synced, fmt.Errorf("%w: the source does not have what it shows", ErrReset)
-		case s.outdated > 0:
+		case s.todo.outdatedWrites() > 0:
 			waits++
 			again = time.After(watchWait)
 		case s.settings.undecided():
@@ -138,7 +138,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		default:
 			waits = 0
 		}
-		retryDue := retry.after(len(s.failing) > 0 || s.loader.lastFailure() != "")
+		retryDue := retry.after(len(s.todo.found().failing) > 0 || s.loader.lastFailure() != "")
 		var expired <-chan time.Time
 		now := s.stepper.Standing()
 		if !now.NextExpiry.IsZero() {
@@ -171,7 +171,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			s.takeLocal()
 		case <-again:
 			s.takeLocal()
-			if s.outdated > 0 { // the pass may have been a retry
+			if s.todo.outdatedWrites() > 0 { // the pass may have been a retry
 				s.retryFailed()
 			}
 		case <-retryDue:
@@ -209,20 +209,18 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 // retryFailed has the next pass try again what has failed.
 func (s *session) retryFailed() {
 	s.stepper.RetryNext()
-	for p := range s.failing {
-		s.mark(p)
-	}
+	s.todo.markFailing()
 }
 
 // take makes the changes that have come part of what is wanted.
 func (s *session) take() {
-	for p := range s.retained { // the right to read them may be back
-		s.mark(p)
+	for p := range s.todo.found().retained { // the right to read them may be back
+		s.todo.mark(p)
 	}
 	for _, c := range s.arrivals.take() {
-		dirty := func(path string) { s.dirty[path] = c.Version }
+		dirty := func(path string) { s.todo.markChanged(path, c.Version) }
 		if c.Deleted && record.Confirms(c.Path) {
-			s.mark(s.desired.Relative(path.Dir(c.Path)))
+			s.todo.mark(s.desired.Relative(path.Dir(c.Path)))
 		} else if c.Deleted {
 			s.desired.Remove(c.Path, dirty)
 		} else {

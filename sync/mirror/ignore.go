@@ -25,7 +25,7 @@ func (s *session) excludes(i plan.Item) bool {
 func (s *session) examine(i *plan.Item) error {
 	if i.Ignored {
 		if i.HasDesired {
-			s.taken[i.Path] = whyTwin // excluded paths are never desired
+			s.todo.noteTaken(i.Path, whyTwin) // excluded paths are never desired
 		}
 		return nil
 	}
@@ -34,8 +34,8 @@ func (s *session) examine(i *plan.Item) error {
 	if !i.Unchanged() && s.isRendered(i.Path) {
 		i.Ignored = true
 		if i.HasDesired {
-			s.taken[i.Path] = fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
-				"and %s beside it", fsys.MarkerOf(layout.Name(i.Path)))
+			s.todo.noteTaken(i.Path, fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
+				"and %s beside it", fsys.MarkerOf(layout.Name(i.Path))))
 		}
 		return nil
 	}
@@ -65,7 +65,7 @@ func (s *session) release(items []plan.Item) error {
 	}
 	var o journal.Outcome
 	for _, i := range items {
-		delete(s.dirty, i.Path)
+		s.todo.done(i.Path)
 		s.dir.forgetContent(i.Path)
 		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
 	}

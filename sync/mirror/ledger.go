@@ -76,11 +76,11 @@ func (l *ledger) noteForced(path string, has plan.Attrs) {
 	}
 	mode := l.desired.Files[path].Mode
 	if mode&has.Mode&0o004 != 0 && l.dir.ids == (ids{-1, -1}) {
-		l.todo.loose[path] = true
+		l.todo.noteLoose(path)
 		return
 	}
-	l.todo.drifted[path] = fmt.Sprintf("the file system does not keep modes or owners: the file should have mode %04o, and has mode %04o, "+
-		"owner %d and group %d; use another file system, or settings that fit its mount options", mode, has.Mode, has.UID, has.GID)
+	l.todo.noteDrifted(path, fmt.Sprintf("the file system does not keep modes or owners: the file should have mode %04o, and has mode %04o, "+
+		"owner %d and group %d; use another file system, or settings that fit its mount options", mode, has.Mode, has.UID, has.GID))
 }
 
 // notify notifies the triggers of what is in place.

@@ -44,7 +44,7 @@ func (s *session) takeLocal() {
 		return
 	}
 	look := func(p string) {
-		s.mark(p)
+		s.todo.mark(p)
 		s.settler.touched(p)
 		delete(s.special, p)
 	}
@@ -74,7 +74,7 @@ func (s *session) noteSpecial(path string) {
 
 // scan marks the files on disk, if all of them have to be compared.
 func (s *session) scan() error {
-	if !s.full || !s.o.publishes() {
+	if !s.todo.isFull() || !s.o.publishes() {
 		return nil
 	}
 	clear(s.special)
@@ -95,7 +95,7 @@ func (s *session) markBelow(dir string) error {
 		s.noteSpecial(dir)
 		return nil
 	case err != nil:
-		return s.fail(dir, err)
+		return s.todo.fail(dir, err)
 	}
 	for _, e := range entries {
 		rel := layout.Join(dir, e.Name())
@@ -106,7 +106,7 @@ func (s *session) markBelow(dir string) error {
 				return err
 			}
 		case e.Type().IsRegular():
-			s.mark(rel)
+			s.todo.mark(rel)
 		default:
 			s.noteSpecial(rel)
 		}

@@ -49,7 +49,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work,
 	}
 	at.guarded = at.waves() || o.canRefuse()
-	s := &session{site: at, worklist: at.todo, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}
+	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}
 	openFor := maxOpen
 	if use != forPreview {
 		s.series, s.settings, s.settleFor = &m.series, m.settings, m.settle

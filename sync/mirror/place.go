@@ -312,7 +312,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 // inherit gives a staged file the extended attributes of the one that it replaces, and records those that are lost. In a mirror of
 // one file it also gives the owner and group, where the mirror has none.
 func (pl *placer) inherit(i plan.Item, staged fsys.File) error {
-	delete(pl.todo.lostAttributes, i.Path)
+	pl.todo.forgetLostAttributes(i.Path)
 	if info, err := pl.dir.files().Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
 		return nil //nolint:nilerr // there is none
 	}
@@ -327,7 +327,7 @@ func (pl *placer) inherit(i plan.Item, staged fsys.File) error {
 	}
 	defer old.Close() //nolint:errcheck // read only
 	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
-		pl.todo.lostAttributes[i.Path] = strings.Join(lost, ", ")
+		pl.todo.noteLostAttributes(i.Path, strings.Join(lost, ", "))
 	}
 	return nil
 }

@@ -133,12 +133,12 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		add(Hold, i.Path, ErrHeld.Error())
 	}
 	for _, i := range p.NotDeleted {
-		add(Hold, i.Path, s.retained[i.Path])
+		add(Hold, i.Path, s.todo.found().retained[i.Path])
 	}
 	for _, i := range p.Drifted {
 		add(Keep, i.Path, driftReason(s.o.Mode, i))
 	}
-	s.drifted = nil // they are steps already
+	s.todo.forgetDrift() // they are steps already
 	reasons := s.reasons()
 	for _, bad := range s.problems(reasons, len(reasons)) {
 		steps = append(steps, Step{Skip, bad.Path, bad.Reason})

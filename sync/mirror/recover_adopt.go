@@ -50,11 +50,11 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		return nil
 	}
 	if s.o.File != "" {
-		s.mark(s.o.File)
+		s.todo.mark(s.o.File)
 	} else if err := s.markBelow("."); err != nil {
 		return err
 	}
-	for path := range s.dirty {
+	for path := range s.todo.marked() {
 		if !s.filter.Takes(path) {
 			continue
 		}

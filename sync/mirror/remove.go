@@ -55,7 +55,7 @@ func goneRecord(i plan.Item) journal.Gone {
 // removed before because of a crash or of files of others in them.
 func (pl *placer) removeIdleDirs(never []string) error {
 	idle := pl.idleAbove(never)
-	if pl.todo.full {
+	if pl.todo.isFull() {
 		idle = pl.j.Dirs()
 		maps.DeleteFunc(idle, func(d string, _ bool) bool { return pl.desired.IsDir(d) })
 	}

@@ -19,17 +19,17 @@ const (
 // noteAbsent records the files that stay though the source does not show them.
 func (s *session) noteAbsent(p *plan.Plan) {
 	for _, i := range p.SourceBehind {
-		s.setFailing(i.Path, whyLate)
+		s.todo.setFailing(i.Path, whyLate)
 	}
 	for _, i := range p.NotDeleted {
-		delete(s.dirty, i.Path)
+		s.todo.done(i.Path)
 		switch {
 		case i.MountChanged:
-			s.retained[i.Path] = whyMountChanged
+			s.todo.noteRetained(i.Path, whyMountChanged)
 		case i.Absence == plan.Gone:
-			s.retained[i.Path] = whyFound
+			s.todo.noteRetained(i.Path, whyFound)
 		default:
-			s.retained[i.Path] = whyWithdrawn
+			s.todo.noteRetained(i.Path, whyWithdrawn)
 		}
 	}
 }
@@ -69,14 +69,8 @@ func (r *series) note(p *plan.Plan, files int, confirmed layout.Set) {
 // hold records which removals are held from now on, and which are no removals any more.
 func (s *session) hold(p *plan.Plan) error {
 	n := journal.Record{Freed: p.Freed}
-	s.emptied = p.Emptied
-	for _, i := range p.Emptied {
-		delete(s.dirty, i.Path)
-		s.held[i.Path] = true
-	}
+	s.todo.hold(p)
 	for _, i := range p.Held {
-		delete(s.dirty, i.Path)
-		s.held[i.Path] = true
 		if !i.Base.Held {
 			n.Held = append(n.Held, i.Path)
 		}

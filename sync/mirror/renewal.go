@@ -70,7 +70,7 @@ func (s *session) moveExpiries() {
 // adoptRenewals gives files the version under which the source shows their renewal, before a plan could take that for a change.
 func (s *session) adoptRenewals(ctx context.Context) error {
 	asked := map[string]record.Version{}
-	for path := range s.dirty {
+	for path := range s.todo.marked() {
 		b, _ := s.j.Base(path)
 		d, _ := s.desired.At(path)
 		bothExpire := !b.Expires.IsZero() && !d.Expires.IsZero()

@@ -23,7 +23,6 @@ import (
 // results. Its parts do the rest; parts.go makes them.
 type session struct {
 	site
-	*worklist
 
 	// These outlast the session. A preview has no series, settings and delay.
 	board     *board
@@ -119,7 +118,7 @@ func (s *session) list(ctx context.Context) (cursor string, err error) {
 	cursor, err = s.src.List(ctx, s.o.Prefix, func(f File) error {
 		s.work.Step()
 		s.renewals.absorb(Change{File: f})
-		s.show(f, s.mark)
+		s.show(f, s.todo.mark)
 		return nil
 	})
 	if err != nil {
@@ -142,11 +141,11 @@ func (o *Options) desiredOf(f File) plan.Desired {
 
 // markAll marks everything that is wanted or ours.
 func (s *session) markAll() {
-	s.full = true
+	s.todo.beginFull()
 	for p := range s.desired.Files {
-		s.mark(p)
+		s.todo.mark(p)
 	}
-	s.j.EachFile(s.mark)
+	s.j.EachFile(s.todo.mark)
 }
 
 // sweep removes what crashes have left in the directories that we use.
@@ -160,7 +159,7 @@ func (s *session) sweep() error {
 	dirs["."] = true
 	if !s.o.swaps() {
 		swept := layout.Set{".": true}
-		for p := range s.dirty {
+		for p := range s.todo.marked() {
 			for d := layout.Parent(p); !swept[d]; d = layout.Parent(d) { // staging directories are born in any of them
 				dirs[d], swept[d] = true, true
 			}
@@ -179,7 +178,7 @@ func (s *session) sweep() error {
 
 // pass compares and repairs what is dirty. Errors end the session.
 func (s *session) pass(ctx context.Context) (err error) {
-	s.outdated = 0
+	s.todo.beginPass()
 	s.moveExpiries()
 	defer s.dir.closeDirs()
 	defer s.ledger.notify()
@@ -190,7 +189,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
-	all := len(s.dirty)
+	all := s.todo.countMarked()
 	s.board.set(func(st *Status) {
 		st.Pending = all
 		if st.State == StateOK && all > 0 {
@@ -215,9 +214,9 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}
-	s.board.endConfirmations(confirmed, s.isPending)
-	s.retired = s.o.swaps() || s.full // a mirror that has stopped swapping has old generations for a while
-	s.full = false
+	s.board.endConfirmations(confirmed, s.todo.isPending)
+	s.retired = s.o.swaps() || s.todo.isFull() // a mirror that has stopped swapping has old generations for a while
+	s.todo.endPass()
 	if s.stepper.Standing().Pinned { // LastGood must not take these files for those of the source
 		s.board.set(func(st *Status) { st.State = StateStarting })
 	}
@@ -247,7 +246,7 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	for _, path := range p.InSync {
-		delete(s.dirty, path)
+		s.todo.done(path)
 	}
 	for _, i := range p.Settling {
 		s.settler.wait(i.Path, i.Waited)
@@ -256,9 +255,9 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	for _, i := range p.Drifted {
-		delete(s.dirty, i.Path)
+		s.todo.done(i.Path)
 		if s.o.Drift == DriftReport {
-			s.drifted[i.Path] = driftReason(s.o.Mode, i)
+			s.todo.noteDrifted(i.Path, driftReason(s.o.Mode, i))
 		}
 	}
 	s.rollback.noteEdited(p.Edited)
@@ -277,24 +276,22 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 // plan looks at every dirty path. Those that cannot be looked at are failing.
 func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, error) {
 	for p := range confirmed {
-		s.mark(p)
+		s.todo.mark(p)
 	}
-	for _, i := range s.emptied { // a new file ends that
-		s.mark(i.Path)
+	for _, i := range s.todo.found().emptied { // a new file ends that
+		s.todo.mark(i.Path)
 	}
 	if s.guarded { // a change is all that is pending
-		for p := range s.failing {
-			s.mark(p)
-		}
+		s.todo.markFailing()
 	}
 	for _, p := range s.settler.waiting() { // one may be gone on both sides by now, and must not hold up the others
-		s.mark(p)
+		s.todo.mark(p)
 	}
 	twinned, err := (&twinFinder{site: s.site}).merge()
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	paths := slices.Sorted(maps.Keys(s.dirty)) // neighbours share open directories
+	paths := slices.Sorted(s.todo.marked()) // neighbours share open directories
 	if err := s.stepper.FindCauses(ctx, paths); err != nil {
 		return plan.Plan{}, err
 	}
@@ -304,20 +301,20 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	p := plan.Make(func(yield func(plan.Item) bool) {
 		for _, path := range paths {
 			s.work.Step()
-			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
+			i := plan.Item{Path: path, ChangedBy: s.todo.changedBy(path)}
 			i.Desired, i.HasDesired = s.desired.At(path)
 			i.Base, i.HasBase = s.j.Base(path)
 			s.stepper.Explain(&i)
 			i.Waited = s.settler.endWait(path)
-			s.forget(path)
+			s.todo.forget(path)
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
 			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored) {
 				none = append(none, path)
-				delete(s.dirty, path)
+				s.todo.done(path)
 				continue
 			}
 			if err := s.examine(&i); err != nil {
-				general = s.fail(path, err)
+				general = s.todo.fail(path, err)
 				if general != nil {
 					return
 				}

@@ -285,7 +285,7 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		return refusalOf("it is incomplete", 0, detail), true
 	}
 	for path, why := range s.fileReasons() {
-		_, edited := s.drifted[path]
+		_, edited := s.todo.found().drifted[path]
 		switch {
 		case edited, s.stepper.HoldsBack(path), why == refusal.Why && excused:
 		case why == refusal.Why:
@@ -296,7 +296,7 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		}
 	}
 	switch {
-	case s.outdated > 0, s.stepper.Standing().Pinned, s.settler.unsettled(), status.Files == 0 && status.State == StateSyncing:
+	case s.todo.outdatedWrites() > 0, s.stepper.Standing().Pinned, s.settler.unsettled(), status.Files == 0 && status.State == StateSyncing:
 		return stillOpen, true
 	case status.Files == 0 && status.State == StateHeld:
 		return refusalOf("it is held", 0, detail), true

@@ -23,20 +23,21 @@ const maxProblems = 20
 
 // result is nil if the directory equals the prefix.
 func (s *session) result() error {
+	found := s.todo.found()
 	var err error
-	if len(s.held) > 0 {
-		err = fmt.Errorf("mirror %s: %w: %d", s.o.Dir, ErrHeld, len(s.held))
+	if len(found.held) > 0 {
+		err = fmt.Errorf("mirror %s: %w: %d", s.o.Dir, ErrHeld, len(found.held))
 	}
-	if len(s.emptied) > 0 {
+	if len(found.emptied) > 0 {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
 	}
-	if left := s.j.Left(maps.Keys(s.failing)); len(left) > 0 {
+	if left := s.j.Left(maps.Keys(found.failing)); len(left) > 0 {
 		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %d files are not back, first %s", s.o.Dir, len(left), s.desired.Absolute(left[0])))
 	}
 	for _, left := range []struct {
 		kind    error
 		reasons map[string]string
-	}{{ErrRetained, s.retained}, {ErrIncomplete, s.reasons()}} {
+	}{{ErrRetained, found.retained}, {ErrIncomplete, s.reasons()}} {
 		for _, first := range s.problems(left.reasons, 1) {
 			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.o.Dir, left.kind, len(left.reasons), first.Path, first.Reason))
 		}
@@ -61,14 +62,15 @@ func (s *session) reasons() map[string]string {
 // fileReasons returns why paths do not have the wanted file. A run that is owed is not among them: it fails with the files that are
 // there, and says nothing about a later version, which may be the repair.
 func (s *session) fileReasons() map[string]string {
-	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
-	maps.Copy(reasons, s.failing)
+	found := s.todo.found()
+	reasons := make(map[string]string, len(found.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
+	maps.Copy(reasons, found.failing)
 	maps.Copy(reasons, s.desired.Refused)
-	maps.Copy(reasons, s.taken)
+	maps.Copy(reasons, found.taken)
 	for p := range s.desired.Shadowed {
 		reasons[p] = "there are paths below it: the directory has the name"
 	}
-	maps.Copy(reasons, s.drifted)
+	maps.Copy(reasons, found.drifted)
 	return reasons
 }
 
@@ -101,11 +103,12 @@ const WaitsForTurn = "a change waits for its turn: "
 
 // pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
 func (s *session) pathFaults() map[string]pathFault {
+	found := s.todo.found()
 	now := s.stepper.Standing()
 	reasons := s.fileReasons()
-	faults := make(map[string]pathFault, len(reasons)+len(s.held))
+	faults := make(map[string]pathFault, len(reasons)+len(found.held))
 	for p, why := range reasons {
-		if _, drifted := s.drifted[p]; !drifted {
+		if _, drifted := found.drifted[p]; !drifted {
 			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
 		}
 	}
@@ -114,10 +117,10 @@ func (s *session) pathFaults() map[string]pathFault {
 			faults[p] = pathFault{f.reason, f.version, progress.FaultHeld}
 		}
 	}
-	for p, why := range s.retained {
+	for p, why := range found.retained {
 		faults[p] = pathFault{reason: why}
 	}
-	for p := range s.held {
+	for p := range found.held {
 		faults[p] = pathFault{reason: "its removal is held, with too many others", kind: progress.FaultRemoval}
 	}
 	for p := range now.Pending.Waiting() {
@@ -130,13 +133,14 @@ func (s *session) pathFaults() map[string]pathFault {
 
 // report brings the status up to date after a pass.
 func (s *session) report() {
+	found := s.todo.found()
 	now := s.stepper.Standing()
 	verdict := s.result()
 	state, why := StateOK, ""
 	if verdict != nil {
 		state, why = StateIncomplete, verdict.Error()
 	}
-	if len(s.held)+len(s.retained) > 0 {
+	if len(found.held)+len(found.retained) > 0 {
 		state = StateHeld
 	}
 	waiting, turn := len(now.Pending.Waiting()), now.Pending.Decision
@@ -147,7 +151,7 @@ func (s *session) report() {
 	if held != "" {
 		state, why = StateHeld, HeldBack+held
 	}
-	if s.outdated > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
+	if s.todo.outdatedWrites() > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
 	if now.Pinned && verdict == nil { // it has not compared its files with the source yet
@@ -162,8 +166,8 @@ func (s *session) report() {
 	if now.FillHeld == "" {
 		s.board.markFilled()
 	}
-	removals := maps.Clone(s.held)
-	for p := range s.retained {
+	removals := maps.Clone(found.held)
+	for p := range found.retained {
 		removals[p] = true
 	}
 	s.board.post(faults, removals, func(st *Status) {
@@ -171,7 +175,7 @@ func (s *session) report() {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped = mainCause, stopped
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(s.failing), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(found.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.o.Log.Warn("mirror", "dir", s.o.Dir, "note", n)
@@ -182,7 +186,7 @@ func (s *session) report() {
 			st.Waits = cmp.Or(turn.Why, "it has just come")
 			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
 		}
-		st.Files, st.Pending = files, len(s.dirty)+len(s.failing)+len(s.held)+len(s.retained)
+		st.Files, st.Pending = files, s.todo.countMarked()+len(found.failing)+len(found.held)+len(found.retained)
 		st.LastCheck = time.Now()
 		if changed {
 			st.LastChange = st.LastCheck
@@ -192,10 +196,11 @@ func (s *session) report() {
 
 // mainCause returns why the mirror is held, or else why it is incomplete with so many paths.
 func (s *session) mainCause(stopped bool, incomplete int) string {
+	found := s.todo.found()
 	switch {
-	case len(s.held) > 0:
+	case len(found.held) > 0:
 		return cause.Removals
-	case len(s.retained) > 0:
+	case len(found.retained) > 0:
 		return cause.Retained
 	case stopped:
 		return cause.Stopped
@@ -203,7 +208,7 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 		return ""
 	case s.stepper.Standing().Pending.Refused, s.loader.lastFailure() != "":
 		return cause.Refused
-	case len(s.drifted) == incomplete:
+	case len(found.drifted) == incomplete:
 		return cause.Drifted
 	}
 	return cause.Unwritable
@@ -211,6 +216,7 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 
 // notes returns what the operator has to know, although nothing failed.
 func (s *session) notes() (notes []string) {
+	found := s.todo.found()
 	now := s.stepper.Standing()
 	if n := len(s.special); n > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(s.special)))
@@ -232,12 +238,12 @@ func (s *session) notes() (notes []string) {
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
 	}
-	if n := len(s.lostAttributes); n > 0 {
-		first := slices.Min(slices.Collect(maps.Keys(s.lostAttributes)))
+	if n := len(found.lostAttributes); n > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(found.lostAttributes)))
 		notes = append(notes, fmt.Sprintf("%d files have lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
-			n, first, s.lostAttributes[first]))
+			n, first, found.lostAttributes[first]))
 	}
-	if len(s.loose) > 0 {
+	if len(found.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
 	if o := s.o; o.Group != "" && o.Group != o.Owner && o.FileMode&0o040 != 0 && len(s.desired.NoGroup) > 0 {

@@ -41,8 +41,8 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error { return d.app
 
 func (d *directory) Desired(path string) (plan.Desired, bool) { return d.desired.At(path) }
 func (d *directory) DesiredPaths() []string                   { return slices.Collect(maps.Keys(d.desired.Files)) }
-func (d *directory) Outdated() bool                           { return d.todo.outdated > 0 }
-func (d *directory) Failure(path string) string               { return d.todo.failing[path] }
+func (d *directory) Outdated() bool                           { return d.todo.outdatedWrites() > 0 }
+func (d *directory) Failure(path string) string               { return d.todo.found().failing[path] }
 func (d *directory) Mark(path string)                         { d.todo.mark(path) }
 func (d *directory) BeforeRetry(ctx context.Context) error    { return d.beforeRetry(ctx) }
 
@@ -55,7 +55,7 @@ func (d *directory) Pin(path string, to plan.Desired) {
 }
 
 func (d *directory) Fail(path, why string) {
-	if _, left := d.todo.dirty[path]; left {
+	if d.todo.isMarked(path) {
 		d.todo.setFailing(path, why)
 	}
 }

@@ -47,7 +47,7 @@ func (t *twinFinder) merge() (twins layout.Set, err error) {
 // caseGroups returns the groups of dirty or desired paths that differ only in case, and of which at least one is dirty.
 func (t *twinFinder) caseGroups() (groups [][]string) {
 	dirty := desired.Spellings{}
-	for path := range t.todo.dirty {
+	for path := range t.todo.marked() {
 		dirty.Add(path)
 		if t.desired.Spellings[path] != nil && dirty[path] == nil {
 			dirty[path] = layout.Set{}
@@ -55,7 +55,7 @@ func (t *twinFinder) caseGroups() (groups [][]string) {
 	}
 	for lower, group := range dirty {
 		maps.Copy(group, t.desired.Spellings[lower])
-		if _, marked := t.todo.dirty[lower]; marked || t.isDesired(lower) {
+		if t.todo.isMarked(lower) || t.isDesired(lower) {
 			group[lower] = true
 		}
 		if len(group) > 1 {

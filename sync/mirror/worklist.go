@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
+	"slices"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/fsys"
@@ -11,7 +14,8 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// worklist has the paths that a session has yet to compare, and the reasons why others are not as wanted.
+// worklist has the paths that a session has yet to compare, and the reasons why others are not as wanted. It belongs to the
+// session's goroutine, and only its methods change it.
 type worklist struct {
 	prefix   string
 	dirty    map[string]record.Version // paths to look at, with the version that made them so, if known
@@ -40,6 +44,17 @@ type findings struct {
 	lostAttributes map[string]string // files that have lost extended attributes -> which
 }
 
+// found returns the findings for a report. The maps are shared, since they may have a million paths: callers only read them.
+func (w *worklist) found() findings { return w.findings }
+
+func (f *findings) noteRetained(path, why string)         { f.retained[path] = why }
+func (f *findings) noteDrifted(path, how string)          { f.drifted[path] = how }
+func (f *findings) noteTaken(path, by string)             { f.taken[path] = by }
+func (f *findings) noteLoose(path string)                 { f.loose[path] = true }
+func (f *findings) noteLostAttributes(path, which string) { f.lostAttributes[path] = which }
+func (f *findings) forgetLostAttributes(path string)      { delete(f.lostAttributes, path) }
+func (f *findings) forgetDrift()                          { clear(f.drifted) }
+
 // forget takes a path out before it is looked at again.
 func (f *findings) forget(path string) {
 	delete(f.failing, path)
@@ -51,8 +66,39 @@ func (f *findings) forget(path string) {
 }
 
 func (w *worklist) mark(path string) {
-	if _, known := w.dirty[path]; !known {
+	if !w.isMarked(path) {
 		w.dirty[path] = record.Version{}
+	}
+}
+
+func (w *worklist) markFailing() {
+	for path := range w.failing {
+		w.mark(path)
+	}
+}
+
+func (w *worklist) markChanged(path string, by record.Version) { w.dirty[path] = by }
+func (w *worklist) changedBy(path string) record.Version       { return w.dirty[path] }
+func (w *worklist) marked() iter.Seq[string]                   { return maps.Keys(w.dirty) }
+func (w *worklist) countMarked() int                           { return len(w.dirty) }
+
+func (w *worklist) isMarked(path string) bool {
+	_, dirty := w.dirty[path]
+	return dirty
+}
+
+// beginFull records that the caller marks every path. That holds until the next pass ends.
+func (w *worklist) beginFull()   { w.full = true }
+func (w *worklist) isFull() bool { return w.full }
+func (w *worklist) beginPass()   { w.outdated = 0 }
+func (w *worklist) endPass()     { w.full = false }
+
+// hold ends the work on the paths whose removal a plan holds.
+func (w *worklist) hold(p *plan.Plan) {
+	w.emptied = p.Emptied
+	for _, i := range slices.Concat(p.Emptied, p.Held) {
+		w.done(i.Path)
+		w.held[i.Path] = true
 	}
 }
 
@@ -73,16 +119,16 @@ func (w *worklist) setFailing(path, why string) {
 
 // isPending reports whether a path is not as wanted, as far as the session knows.
 func (w *worklist) isPending(path string) bool {
-	_, dirty := w.dirty[path]
 	_, failing := w.failure(path)
-	return dirty || failing
+	return w.isMarked(path) || failing
 }
 
 // done ends the work on a path.
 func (w *worklist) done(path string) { delete(w.dirty, path) }
 
 // outdate asks for another pass because of so many writes.
-func (w *worklist) outdate(writes int) { w.outdated += writes }
+func (w *worklist) outdate(writes int)  { w.outdated += writes }
+func (w *worklist) outdatedWrites() int { return w.outdated }
 
 // failure returns why a path is failing.
 func (w *worklist) failure(path string) (why string, failed bool) {
