@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -69,6 +70,8 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 		fl.Var((*fileMode)(to), name, usage)
 	case *config.DebounceConfig:
 		fl.Var((*debounce)(to), name, usage)
+	default: // no input leads here: every test that builds the commands fails
+		panic(fmt.Sprintf("--%s: settingFlag needs a case for %T", name, to))
 	}
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))

@@ -29,3 +29,13 @@ func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingOfAnUnknownTypeIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	defer func() {
+		if got, want := recover(), "--weight: settingFlag needs a case for *float64"; got != want {
+			t.Errorf("got the panic %v, want %s", got, want)
+		}
+	}()
+	settingFlag(mirrorProgram.Root(), `yaml:"weight" flag:"how much it counts"`, new(float64))
+}
