@@ -53,7 +53,7 @@ const (
 	// NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
 	NoMode = apply.NoMode
 	// AnyIndex stands for "any index" in Op.IfVersion.
-	AnyIndex = apply.AnyIndex
+	AnyIndex = record.AnyIndex
 )
 
 // Item is one path as this agent shows it.

@@ -166,6 +166,17 @@ func (v Version) Compare(u Version) int {
 	return cmp.Compare(v.Index, u.Index)
 }
 
+// AnyIndex is the index of a version that stands for every slot of its write.
+const AnyIndex = 0xffff
+
+// Matches reports whether v is u, or stands for it by AnyIndex.
+func (v Version) Matches(u Version) bool {
+	if v.Index == AnyIndex {
+		v.Index = u.Index
+	}
+	return v == u
+}
+
 // IsZero reports whether v is no version at all.
 func (v Version) IsZero() bool { return v == Version{} }
 

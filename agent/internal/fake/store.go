@@ -84,14 +84,8 @@ func (f *Store) Write(_ context.Context, ops []crdtstore.Op) (record.Version, er
 		if op.MustExist && !there {
 			return v, fmt.Errorf("delete %s: %w", op.Path, crdtstore.ErrNotFound)
 		}
-		if op.IfVersion != nil {
-			want := *op.IfVersion
-			if want.Index == crdtstore.AnyIndex {
-				want.Index = shown.Version.Index
-			}
-			if want != shown.Version {
-				return v, fmt.Errorf("write %s: %w", op.Path, crdtstore.ErrPrecondition)
-			}
+		if op.IfVersion != nil && !op.IfVersion.Matches(shown.Version) {
+			return v, fmt.Errorf("write %s: %w", op.Path, crdtstore.ErrPrecondition)
 		}
 	}
 	for i, op := range ops {

@@ -40,7 +40,7 @@ func (s *Service) History(ctx context.Context, r *connect.Request[apiv1.HistoryR
 	out, l, size := &apiv1.HistoryResponse{}, Labels{Policy: s.Store.Policy()}, 0
 	var signed []crdtstore.Item // by people
 	for i := range items {
-		if only != nil && !sameVersion(*only, items[i].Version) {
+		if only != nil && !only.Matches(items[i].Version) {
 			continue
 		}
 		if len(out.Entries) == limit || size > record.MaxWriteBytes {
@@ -113,14 +113,6 @@ func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreR
 		defer op.Upload.Close()
 	}
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
-}
-
-// sameVersion compares where want may stand for any index of its write.
-func sameVersion(want, have record.Version) bool {
-	if want.Index == crdtstore.AnyIndex {
-		want.Index = have.Index
-	}
-	return want == have
 }
 
 // UnknownVersion returns the error for a version that this host does not have.

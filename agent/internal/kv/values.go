@@ -192,7 +192,7 @@ func (s *Service) version(ctx context.Context, path, version string) (crdtstore.
 		return crdtstore.Item{}, err
 	}
 	for _, item := range items {
-		if !sameVersion(*want, item.Version) {
+		if !want.Matches(item.Version) {
 			continue
 		}
 		if item.Awaited && !s.Files {

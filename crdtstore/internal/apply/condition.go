@@ -65,7 +65,7 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 	switch {
 	case !namesVersion && !shownValue.IsZero(): // an older value is here: a delete has work to do, and the path is not free
 		return op.check(shownValue)
-	case op.Mirrored && inFlight, !op.Mirrored && namesVersion && !op.names(latest.Version):
+	case op.Mirrored && inFlight, !op.Mirrored && namesVersion && !op.IfVersion.Matches(latest.Version):
 		return fmt.Errorf("%s: %w: it has another version, and %s", op.Path, ErrPrecondition, why)
 	}
 	return &UnknownError{Path: op.Path, Reason: why}
@@ -87,19 +87,10 @@ func (op *Op) check(have record.Version) error {
 	if op.MustExist && have.IsZero() {
 		return fmt.Errorf("%s: %w", op.Path, ErrNotFound)
 	}
-	if op.IfVersion != nil && !op.names(have) {
+	if op.IfVersion != nil && !op.IfVersion.Matches(have) {
 		return fmt.Errorf("%s: %w: it has another version on this agent", op.Path, ErrPrecondition)
 	}
 	return nil
-}
-
-// names reports whether IfVersion stands for a version.
-func (op *Op) names(v record.Version) bool {
-	want := *op.IfVersion
-	if want.Index == AnyIndex {
-		want.Index = v.Index
-	}
-	return want == v
 }
 
 // Unobtainable returns the function for view.Rules.Unobtainable.

@@ -21,7 +21,7 @@ type Op struct {
 	Mode    uint16
 	Expires time.Time
 	// IfVersion, when not nil, must be the version this agent shows for the path; the zero version means "not there".
-	// An index of AnyIndex matches any slot of the write.
+	// An index of record.AnyIndex matches any slot of the write.
 	IfVersion *record.Version
 	// MustExist refuses the write with ErrNotFound when this agent shows nothing at the path.
 	MustExist bool
@@ -38,9 +38,6 @@ type Op struct {
 
 // NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
 const NoMode = 0xffff
-
-// AnyIndex stands for "any index" in Op.IfVersion.
-const AnyIndex = 0xffff
 
 // ModeAfter returns the permission bits after the operation, for a path whose last ones are given.
 func (op *Op) ModeAfter(last uint16) uint16 {
