@@ -115,7 +115,7 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	used, text, mirrored := one.template.Uses(path)
 	s, _ = one.Progress(one.template.Path())
 	if len(s.MadeOf) > 0 && s.MadeOf[path] == used { // the file has this value, whatever becomes of a later text
-		text = s.Version
+		text, s = s.Version, one.WithVerdictOn(path, s)
 	}
 	s.Missing = s.Missing || s.Version != text || text.IsZero()
 	behind := used.Compare(v) < 0

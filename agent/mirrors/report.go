@@ -99,8 +99,12 @@ func (one *Mirror) withoutWaves(why string) {
 const reconnectTime = 5 * time.Second
 
 // afterTurn is the pause after a change has got its turn. The agent answers at once for as long as that change is reported, and a mirror
-// that is busy with a probe or a command takes it only later. Without a pause both would spin until then.
-const afterTurn = 20 * time.Millisecond
+// that is busy with a probe or a command takes it only later. Without a pause both would spin until then. It grows to maxAfterTurn,
+// which is less than the agent waits for an answer.
+const (
+	afterTurn    = 20 * time.Millisecond
+	maxAfterTurn = 100 * time.Millisecond
+)
 
 // Report tells the agent of this host about the mirror, which runs in this process, until ctx ends. So rollouts, waits and the agent's
 // status know of it. It returns an error if the agent does not take reports.
@@ -109,6 +113,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	id, revision := cmp.Or(one.reportID, rand.Text()), uint32(reportRevision) // the agent is taken for new until it refuses a report
 	var answers []*apiv1.MirrorAnswer
 	var result *apiv1.MirrorResult
+	var rest time.Duration    // see afterTurn
 	var away time.Time        // when the agent last did not answer
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
 	r := &apiv1.ReportMirrorRequest{Id: id}
@@ -149,12 +154,17 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		one.Decide(change, turnOf(answer.Msg.GetTurn()))
+		one.Release(releasedBy(answer.Msg.GetTurn()))
 		turnAside := answer.Msg.GetTurnAside()
 		if turnAside != nil { // an earlier agent gives them no turn
 			one.DecideAside(aside, turnOf(turnAside))
+			one.ReleaseAside(releasedBy(turnAside))
 		}
 		if answer.Msg.GetTurn().GetTake() || turnAside.GetTake() {
-			pause.For(ctx, afterTurn)
+			rest = min(rest+afterTurn, maxAfterTurn)
+			pause.For(ctx, rest)
+		} else {
+			rest = 0
 		}
 		for _, q := range answer.Msg.GetQuestions() {
 			answers = append(answers, one.answer(q))
@@ -227,4 +237,10 @@ func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 // has changed; then nobody is waited for.
 func turnOf(t *apiv1.MirrorTurn) mirror.Turn {
 	return mirror.Turn{Take: t == nil || t.GetTake(), Held: t.GetHeld(), Why: t.GetWhy(), Culprit: t.GetCulprit()}
+}
+
+// releasedBy returns the values that have had their turn.
+func releasedBy(t *apiv1.MirrorTurn) []mirror.Planned {
+	values, _ := waitingOf(t.GetReleased()) // the agent repeats what this mirror has sent
+	return values
 }

@@ -162,5 +162,5 @@ func (s *services) decide(one *service, waiting []mirror.Planned, by decider) (t
 	if len(waiting) == 0 {
 		return nil, nil
 	}
-	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why, Culprit: d.Culprit}, looked
+	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why, Culprit: d.Culprit, Released: waitingValues(d.released)}, looked
 }

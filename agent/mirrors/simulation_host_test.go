@@ -60,6 +60,7 @@ type simHost struct {
 
 	edit    string // the end of its template
 	preface string // stands before the list in its template
+	hold    string // of its waves and its probe; empty: 2s
 	only    string // the file that its mirror takes; empty: all
 
 	interrupted int // restarts in the middle of a trial
@@ -111,7 +112,7 @@ func (h *simHost) configure() *config.Config {
 		return []string{"/bin/sh", "-c", script, "sh", h.out(), filepath.Join(h.top, log)}
 	}
 	if !h.idle && !h.push {
-		keeper["waves"], keeper["hold"], keeper["rollback"] = []string{"1", "all"}, "2s", h.rollback
+		keeper["waves"], keeper["hold"], keeper["rollback"] = []string{"1", "all"}, cmp.Or(h.hold, "2s"), h.rollback
 	}
 	switch {
 	case h.blind:

@@ -66,6 +66,7 @@ type waveGate struct {
 	before     []mirror.Planned // the change of the last look
 	arrived    time.Time        // of that change
 	repeats    bool             // that change is onlyRepeats
+	divisible  bool             // that change isDivisible
 	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
 	outputs    sync.Map         // wave.ID -> what that host's command printed
 
@@ -73,9 +74,10 @@ type waveGate struct {
 	change string                    // names what waits for other hosts
 	queued map[string]record.Version // the same by path; empty once it may go live
 	skips  []mirror.Planned          // see skippedBy
-	last   decision                  // about that change
-	looked chan struct{}             // closed when the look that runs has ended; nil: none runs
-	mirror state                     // the last one; for a second gate without a verdict
+	parts  partTurns
+	last   decision      // about that change
+	looked chan struct{} // closed when the look that runs has ended; nil: none runs
+	mirror state         // the last one; for a second gate without a verdict
 }
 
 // decision is the result of a look.
@@ -85,6 +87,9 @@ type decision struct {
 	blocker   wave.Blocker
 	unused    bool      // its turn has come, but another mirror of this host holds a part of the write
 	at, until time.Time // when it was made, and when to look again
+
+	passed   []mirror.Planned // a part of the change that another host has passed
+	released []mirror.Planned // see mirror.Mirror.Release; decide adds it
 }
 
 // again receives when the next look is due. It is nil while one runs, and for the zero decision.
@@ -129,8 +134,10 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		g.note(&now)
 		d, looked := g.decide(now.waiting)
 		one.Decide(change, d.Turn)
+		one.Release(d.released)
 		dAside, lookedAside := g.decideAside(aside)
 		one.DecideAside(aside, dAside.Turn)
+		one.ReleaseAside(dAside.released)
 		select {
 		case <-one.Waits():
 		case <-fails:
@@ -150,7 +157,11 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 		return change
 	}
 	file, _ := one.Mirror.Progress(one.template.Path())
-	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool { return one.IsAside(p.Path) })
+	stopped := one.IsStopped()
+	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool {
+		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
+		return mayBeSetAside || one.IsAside(p.Path)
+	})
 }
 
 // unrendered returns the values that stay out of the text until the template can be rendered again.
@@ -234,7 +245,8 @@ func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-c
 // one runs, looked is not nil, and is closed when decide knows more.
 func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
 	now := time.Now()
-	awaited, err := awaitedOf(g.Store, pending)
+	whole, err := awaitedOf(g.Store, pending)
+	awaited, later := g.narrow(whole)
 	change := nameOfChange(awaited)
 	if err == nil && g.isNew(change) {
 		err = g.arrive(change, awaited, now)
@@ -250,7 +262,21 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	if g.looked == nil && !now.Before(g.last.until) {
 		g.startLook(change, awaited)
 	}
-	return g.last, g.looked
+	d = g.last
+	if d.Take && len(later) > 0 { // the look at a part has just ended
+		d.Turn, d.until = mirror.Turn{Why: "it has just come"}, now
+	}
+	d.released = g.parts.releasedOf(pending, whole)
+	return d, g.looked
+}
+
+// narrow returns the versions of a change that the gate asks about, and claims the others.
+func (g *waveGate) narrow(whole []mirror.Planned) (asked, later []mirror.Planned) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	asked, later = g.parts.narrow(whole, g.last.Held)
+	g.claims.set(g.dir+laterSuffix, claim{writes: writesOf(later)})
+	return asked, later
 }
 
 func (g *waveGate) isNew(change string) bool {
@@ -289,6 +315,9 @@ func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
 			if d.Take {
 				g.queued = nil
 			}
+		}
+		if ctx.Err() == nil {
+			g.parts.conclude(awaited, d)
 		}
 		g.looked = nil
 		close(looked)
@@ -357,10 +386,20 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	if !slices.Equal(g.before, awaited) {
 		g.begin(change, awaited)
-		g.repeats = onlyRepeats(g.Store, awaited)
+		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
 	g.turn.Members(members)
-	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, awaited) })
+	var passed []string // by the host that has got furthest
+	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer {
+		answers := map[wave.ID]wave.Answer{}
+		for id, r := range g.askAll(ctx, ids, hosts, awaited) {
+			answers[id] = r.Answer
+			if g.divisible && len(r.passed) > len(passed) {
+				passed = r.passed
+			}
+		}
+		return answers
+	})
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
@@ -370,6 +409,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
+		d.passed = passedWrites(awaited, skips, passed)
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take || d.Held {

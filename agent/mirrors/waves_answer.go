@@ -100,13 +100,14 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	mirrors := s.alike(q.GetWaves(), pathVersions(change))
 	a, refuser, err := s.weigh(asked, mirrors)
 	if err == nil {
-		a, err = s.weighOtherParts(a, change, mirrors, q.GetWaves())
+		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves())
 	}
 	if err != nil {
 		return nil, err
 	}
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
-	m := messageOf(a)
+	m := messageOf(a.Answer)
+	m.Passed = a.passed
 	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
 	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
 		m.Output = refuser.output()
@@ -115,7 +116,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 }
 
 // weigh answers an inquiry from the states of mirrors and the store. Refuser is that of inquiry.summarize.
-func (s *Set) weigh(q inquiry, mirrors []state) (a wave.Answer, refuser *state, err error) {
+func (s *Set) weigh(q inquiry, mirrors []state) (a reply, refuser *state, err error) {
 	var paths []string
 	for _, p := range q.change {
 		paths = append(paths, p.Path)
@@ -126,6 +127,9 @@ func (s *Set) weigh(q inquiry, mirrors []state) (a wave.Answer, refuser *state, 
 	q.stored, err = storedAt(s.o.Store, paths)
 	if err != nil {
 		return a, nil, err
+	}
+	if slices.ContainsFunc(mirrors, func(m state) bool { return m.last.Result == progress.ResultRefused && m.last.Change == 0 }) {
+		q.expiring = expiringOf(s.o.Store, q.change)
 	}
 	q.now = time.Now()
 	a, refuser = q.summarize(mirrors)
@@ -150,7 +154,7 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	}
 	other, _, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
-	return withOtherParts(own, other), err
+	return withOtherParts(own, other.Answer), err
 }
 
 // output returns the end of what the command printed that failed.

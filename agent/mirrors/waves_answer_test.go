@@ -51,7 +51,7 @@ func (a *asked) states() []state {
 
 func (a *asked) answer() wave.Answer {
 	answer, _ := a.summarize(a.states())
-	return answerFrom(messageOf(answer), a.change)
+	return answerFrom(messageOf(answer.Answer), a.change)
 }
 
 func (a *asked) each(change func(*fileState)) {

@@ -18,9 +18,15 @@ import (
 	"syncagent/sync/wave"
 )
 
+// reply is what a host says about a change.
+type reply struct {
+	wave.Answer
+	passed []string // the paths that have passed there, and have run for the hold
+}
+
 // askAll asks hosts about a change. Those that do not answer in time are missing in the result.
-func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) map[wave.ID]wave.Answer {
-	answers := map[wave.ID]wave.Answer{}
+func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) map[wave.ID]reply {
+	answers := map[wave.ID]reply{}
 	var mu sync.Mutex
 	inParallel(len(ids), func(i int) {
 		host := hosts[ids[i]].Peer
@@ -28,9 +34,9 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 		switch {
 		case err == nil:
 		case g.stopping.before(host, g.before, g.arrived):
-			answer = wave.Answer{Kind: wave.NotParticipating}
+			answer.Kind = wave.NotParticipating
 		case errors.Is(err, p2p.ErrNotConnected):
-			answer = wave.Answer{Kind: wave.Away}
+			answer.Kind = wave.Away
 		default:
 			return
 		}
@@ -41,18 +47,24 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 	return answers
 }
 
-// ask asks one host about all of a change that it may read, until an answer decides.
-func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned) (wave.Answer, error) {
+// ask asks one host about all of a change that it may read, until an answer decides. Of a divisible change it goes on to learn which
+// older versions have passed.
+func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned) (reply, error) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
-	all := wave.Answer{Kind: wave.NotParticipating, Partial: len(readable) < len(change)}
+	all, decided := reply{Answer: wave.Answer{Kind: wave.NotParticipating, Partial: len(readable) < len(change)}}, false
 	for _, page := range pagesOf(readable) {
 		next, last, err := g.askPage(ctx, host, page)
 		if err != nil {
-			return wave.Answer{}, err
+			return reply{}, err
 		}
-		all = withPage(all, next)
-		if last || next.Kind != wave.Healthy && next.Kind != wave.NotParticipating {
+		if !decided {
+			all.Answer = withPage(all.Answer, next.Answer)
+			decided = next.Kind != wave.Healthy && next.Kind != wave.NotParticipating
+		}
+		all.passed = append(all.passed, next.passed...)
+		seeksPart := g.divisible && all.Kind != wave.Refused
+		if last || (decided && !seeksPart) {
 			break
 		}
 	}
@@ -73,7 +85,7 @@ func withPage(newer, next wave.Answer) wave.Answer {
 }
 
 // askPage asks one question. Last says that the host has no mirror with these waves, so further ones are needless.
-func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned) (answer wave.Answer, last bool, err error) {
+func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned) (answer reply, last bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
 	question := g.question(page)
@@ -86,13 +98,13 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 		return answer, false, err
 	}
 	if report.GetWave() == nil {
-		answer, err = g.askEarlier(ctx, host, page, report)
+		answer.Answer, err = g.askEarlier(ctx, host, page, report)
 		return answer, false, err
 	}
 	if output := report.GetWave().GetOutput(); output != "" {
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
-	return answerFrom(report.GetWave(), page), report.GetWave().GetNoMirror(), nil
+	return reply{answerFrom(report.GetWave(), page), report.GetWave().GetPassed()}, report.GetWave().GetNoMirror(), nil
 }
 
 // kinds are the codes of answers between hosts.

@@ -35,8 +35,9 @@ type inquiry struct {
 	commands map[string]bool  // the paths after whose change it runs a command
 	aside    bool             // it has set the change aside, behind a stopped one
 
-	stored map[string]storedState // the paths of the change, and those that the gates name
-	now    time.Time
+	stored   map[string]storedState // the paths of the change, and those that the gates name
+	expiring map[string]bool        // see expiringOf; only if a mirror keeps a refused change out of its files
+	now      time.Time
 }
 
 // gateState is the gate of a mirror at one moment.
@@ -81,11 +82,29 @@ type finding struct {
 	verdict progress.Verdict // with healthy and refused
 }
 
+// isFinished reports whether nobody has to wait for this mirror any more.
+func (f finding) isFinished(g *gateState, now time.Time) bool {
+	if f.outcome == healthy {
+		return now.Sub(g.healthySince(f.verdict, now)) >= g.hold()
+	}
+	return f.outcome == untested || f.outcome == unwritten
+}
+
+// healthySince returns since when a version with a pass has run without an error.
+func (g *gateState) healthySince(v progress.Verdict, now time.Time) time.Time {
+	since := cmp.Or(v.Since, now)
+	if v.Tests.Has(progress.TestProbe) { // the probe runs during the hold, not before it
+		return since.Add(-g.hold())
+	}
+	return since
+}
+
 // evidence collects the findings of all mirrors of this host.
 type evidence struct {
 	inquiry
 	seen    map[outcome]bool
 	proves  map[string]bool // paths that a mirror tries, or has passed, with the tests of the asking one
+	open    map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
 	refusal wave.Answer
 	refuser *state
 	harm    string // the fault of a mirror whose service may be down because of an earlier part of the change
@@ -96,8 +115,8 @@ type evidence struct {
 }
 
 // summarize returns the answer of this host, and the mirror that refused the change, if one did.
-func (q inquiry) summarize(mirrors []state) (wave.Answer, *state) {
-	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}}
+func (q inquiry) summarize(mirrors []state) (reply, *state) {
+	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}, open: map[string]bool{}}
 	for i := range mirrors {
 		e.add(&mirrors[i])
 	}
@@ -121,13 +140,23 @@ func (q inquiry) summarize(mirrors []state) (wave.Answer, *state) {
 		a.Queued = true
 	}
 	a.Partial = len(e.proves) < len(e.change)
-	return a, e.refuser
+	return reply{a, e.passed()}, e.refuser
+}
+
+// passed returns reply.passed.
+func (e *evidence) passed() (paths []string) {
+	for _, p := range e.change {
+		if e.proves[p.Path] && !e.open[p.Path] {
+			paths = append(paths, p.Path)
+		}
+	}
+	return paths
 }
 
 // add adds one mirror.
 func (e *evidence) add(m *state) {
 	g, found := m.gate, e.findings(m)
-	oldest := oldestRefusal(e.change, found)
+	oldest := e.oldestRefusal(g, found)
 	if oldest >= 0 {
 		p, f := e.change[oldest], &m.files[oldest]
 		if !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
@@ -138,6 +167,9 @@ func (e *evidence) add(m *state) {
 		e.seen[f.outcome] = true
 		if path := e.change[i].Path; !m.files[i].Unchecked && e.counts(path, f, m) {
 			e.proves[path] = true
+		}
+		if !f.isFinished(g, e.now) {
+			e.open[e.change[i].Path] = true
 		}
 		switch f.outcome {
 		case queued:
@@ -229,12 +261,13 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 }
 
 // oldestRefusal returns the index of the oldest version that is refused; -1 if there is none. While the mirror has yet to finish with a
-// later write, which may be the repair, it changes the refusals to trying.
-func oldestRefusal(change []mirror.Planned, found []finding) int {
+// later write, which may be the repair, it changes the refusals to trying. A value with a TTL is none, unless its path was in the try.
+func (q inquiry) oldestRefusal(g *gateState, found []finding) int {
 	oldest := -1
 	var unfinished record.HLC
-	for i, p := range change {
+	for i, p := range q.change {
 		switch o := found[i].outcome; {
+		case o != refused && q.expiring[p.Path] && g.Tried[p.Path] == "":
 		case o == behind, o == queued, o == trying:
 			unfinished = max(unfinished, p.Version.HLC)
 		case o == refused && oldest < 0 && unfinished > p.Version.HLC:
@@ -292,11 +325,7 @@ func (e *evidence) addBlocker(g *gateState) {
 
 // addPass notes since when a version has run without an error.
 func (e *evidence) addPass(v progress.Verdict, g *gateState) {
-	since := cmp.Or(v.Since, e.now)
-	if v.Tests.Has(progress.TestProbe) { // the probe runs during the hold, not before it
-		since = since.Add(-g.hold())
-	}
-	if since.After(e.healthy) {
+	if since := g.healthySince(v, e.now); since.After(e.healthy) {
 		e.healthy = since
 	}
 	e.hosts = max(e.hosts, g.Hosts)

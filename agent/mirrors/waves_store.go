@@ -92,6 +92,31 @@ func onlyRepeats(store staging.Store, change []mirror.Planned) bool {
 	return true
 }
 
+// isDivisible reports whether a change, whose newest version is first, has several writes, and puts or deletes a value with a TTL.
+func isDivisible(store staging.Store, change []mirror.Planned) bool {
+	return change[0].Version.Write != change[len(change)-1].Version.Write && len(expiringOf(store, change)) > 0
+}
+
+// expiringOf returns the paths at which a change puts or deletes a value with a TTL. What cannot be read counts as lasting.
+func expiringOf(store staging.Store, change []mirror.Planned) map[string]bool {
+	snap, err := store.Files().Snapshot()
+	if err != nil {
+		return nil
+	}
+	defer snap.Close()
+	paths := map[string]bool{}
+	for _, p := range change {
+		item, _ := snap.Version(p.Path, p.Version)
+		if item.Deleted {
+			item, _ = snap.Version(p.Path, p.Had)
+		}
+		if !item.Expires.IsZero() {
+			paths[p.Path] = true
+		}
+	}
+	return paths
+}
+
 // storedState is what the store of this host shows at a path.
 type storedState struct {
 	version record.Version

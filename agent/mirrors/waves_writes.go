@@ -118,6 +118,9 @@ func (all *claims) blocking(gate string) (blocks claim, by string, found bool) {
 		linked[write] = write
 	}
 	maps.DeleteFunc(rest, func(name string, _ claim) bool { return mirrorOf(name) == mirrorOf(gate) }) // a mirror splits no write itself
+	if len(all.byGate[gate+laterSuffix].writes) > 0 {                                                  // two gates with different parts would wait for each other
+		maps.DeleteFunc(rest, func(name string, _ claim) bool { return strings.HasSuffix(name, laterSuffix) })
+	}
 	for grown := true; grown; {
 		grown = false
 		for name, other := range rest {
@@ -151,6 +154,9 @@ func (c claim) linkIn(linked map[string]string) (own string, shares bool) {
 
 // refusalSuffix makes the name of the claim on what a mirror has refused itself.
 const refusalSuffix = "\x00refused"
+
+// laterSuffix makes the name of the claim on the rest of a change, while a gate asks about a part of it.
+const laterSuffix = "\x00later"
 
 // noteClaims has the other gates of the host hold the writes that this mirror has refused or cannot render, and ends the claims on what waits
 // no more. A mirror that starts or does not run has not compared its files with the store, so its claims stay.

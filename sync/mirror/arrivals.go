@@ -13,7 +13,8 @@ type arrivals struct {
 	renewals *renewals
 
 	box     *inbox      // nil: the source is not watched yet, or at all
-	lasting atomic.Bool // the box has a change that is not Change.Expiring
+	lasting atomic.Bool // the box has a change that is not Change.Expiring, other than a delete
+	urgent  atomic.Bool // it has one that is not Change.Listed
 }
 
 // open returns the box that receive fills from now on.
@@ -25,14 +26,24 @@ func (in *arrivals) open() *inbox {
 // take returns the changes that have come.
 func (in *arrivals) take() map[string]Change {
 	in.lasting.Store(false)
+	in.urgent.Store(false)
 	return in.box.Take()
+}
+
+// onlyExpiring reports whether changes have come, and all of them are about values with a TTL.
+func (in *arrivals) onlyExpiring() bool {
+	if in.box == nil {
+		return false
+	}
+	waits, mayRepair := in.overtake(false)
+	return waits && !mayRepair
 }
 
 // changing notes that files move although no change was taken.
 func (in *arrivals) changing() { in.box.Changing() }
 
-// overtake implements check.Probe.Overtaken. With gaveWay, only what takes a value away counts. After a crash the trial is finished
-// before the source is watched.
+// overtake implements check.Probe.Overtaken. With gaveWay, only what takes a value away counts, unless that value may stay. After a
+// crash the trial is finished before the source is watched.
 func (in *arrivals) overtake(gaveWay bool) (waits, mayRepair bool) {
 	if in.box == nil {
 		return !in.once, !in.once && in.sourceHasMoved()
@@ -40,7 +51,16 @@ func (in *arrivals) overtake(gaveWay bool) (waits, mayRepair bool) {
 	waits = in.box.Has(func(path string, c Change) bool {
 		return in.filter.Takes(in.o.relative(path)) && (!gaveWay || in.takesAway(c))
 	})
-	return waits, waits && !gaveWay && in.lasting.Load()
+	if gaveWay {
+		return waits && in.urgent.Load(), false
+	}
+	return waits, waits && (in.lasting.Load() || in.box.Has(in.deletesLasting))
+}
+
+// deletesLasting reports whether a change deletes anything else than a value with a TTL.
+func (in *arrivals) deletesLasting(path string, c Change) bool {
+	had, _ := in.desired.At(in.o.relative(path))
+	return c.Deleted && !c.Expiring && had.Expires.IsZero()
 }
 
 // receive passes a message of the watch to the inbox.
@@ -57,8 +77,11 @@ func (in *arrivals) receive(c Change) error {
 			in.o.Triggers.Hurry(c.Version.WriteString())
 		}
 		in.box.Put(c.Path, c, c.More)
-		if !c.Expiring {
+		if !c.Expiring && !c.Deleted {
 			in.lasting.Store(true)
+		}
+		if !c.Listed {
+			in.urgent.Store(true)
 		}
 	}
 	return nil

@@ -210,6 +210,10 @@ func (s *session) pass(ctx context.Context) (err error) {
 			return err
 		}
 		s.series.note(&p, s.before, confirmed)
+		if more && s.isBehindAfterProbe() {
+			s.take()
+			s.stepper.SourceMoved()
+		}
 	}
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
@@ -226,6 +230,12 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	s.report()
 	return err
+}
+
+// isBehindAfterProbe reports whether the next step of a pass would spend a probe on backends that have been replaced
+// during the last one. A first fill keeps the state that it has chosen.
+func (s *session) isBehindAfterProbe() bool {
+	return len(s.o.Probe) > 0 && s.j.Summary().Fill == journal.Filled && s.arrivals.onlyExpiring()
 }
 
 // tidy does the work of a pass that no command has to wait for.

@@ -332,7 +332,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.Next = verdictOnAbsent(j.Summary().Verdict, p.Unchecked)
 	}
 	p = m.WithAside(path, p)
-	if b, _ := j.Base(rel); b.MadeOf != "" {
+	if b, _ := j.Base(rel); b.MadeOf != "" && b.Version == p.Version { // else the file has just changed
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)

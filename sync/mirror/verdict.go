@@ -62,6 +62,22 @@ func (m *Mirror) Verdicts() (last progress.Verdict, unsettled []progress.Verdict
 	return last, slices.Clone(now.Unsettled)
 }
 
+// WithVerdictOn returns the progress of a composed file for a value that it has, or has dropped. If that has passed in its turn, it needs
+// no verdict on later texts, unless the file in place is refused or was made by another template.
+func (m *Mirror) WithVerdictOn(path string, p Progress) Progress {
+	j := m.opened()
+	if j == nil || p.Verdict.Result == progress.ResultRefused {
+		return p
+	}
+	own := j.VerdictOnValue(m.o.File, p.Version, path)
+	proves := own.Result == progress.ResultPassed && own.InTurn
+	edited := p.Verdict.Result.Ended() && p.Verdict.Template != own.Template
+	if proves && !edited {
+		p.Verdict, p.Trial = own, false
+	}
+	return p
+}
+
 // verdictOnAbsent returns the verdict on a version that a fault keeps out of its file, given that on the last change that was tried.
 func verdictOnAbsent(tried progress.Verdict, blind bool) progress.Verdict {
 	unwritten := tried.Result == progress.ResultUnknown

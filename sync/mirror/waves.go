@@ -77,11 +77,28 @@ func (m *Mirror) WaitingAside() []Planned { return planned(m.gate.Aside.Pending(
 
 // DecideAside is Decide for values that WaitingAside returned.
 func (m *Mirror) DecideAside(values []Planned, t Turn) {
-	byPath := make(map[string]step.Planned, len(values))
+	m.gate.Aside.Decide(byPath(values), step.Turn(t))
+}
+
+// Release says that some values of the change that waits have had their turn, so that they need not wait for later ones with a TTL.
+// For a Composer they are values, too. Call it after Decide. It does nothing for none.
+func (m *Mirror) Release(values []Planned) { m.gate.Release(byPath(values)) }
+
+// ReleaseAside is Release for values that WaitingAside returned.
+func (m *Mirror) ReleaseAside(values []Planned) { m.gate.Aside.Release(byPath(values)) }
+
+func byPath(values []Planned) map[string]step.Planned {
+	all := make(map[string]step.Planned, len(values))
 	for _, p := range values {
-		byPath[p.Path] = step.Planned(p)
+		all[p.Path] = step.Planned(p)
 	}
-	m.gate.Aside.Decide(byPath, step.Turn(t))
+	return all
+}
+
+// IsStopped reports whether a change is stopped, so that values with a TTL are set aside.
+func (m *Mirror) IsStopped() bool {
+	j := m.opened()
+	return j != nil && j.Stop().On
 }
 
 // IsAside reports whether a value that is not live is tried without the stopped change.

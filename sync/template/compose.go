@@ -58,7 +58,8 @@ func (s *Source) Lifetimes(ctx context.Context, versions map[string]record.Versi
 	if !ok || len(versions) == 0 {
 		return map[string]mirror.Lifetime{}, nil
 	}
-	return store.Lifetimes(ctx, versions)
+	lifetimes, err := store.Lifetimes(ctx, versions)
+	return s.superseded.withExpiries(versions, lifetimes), err
 }
 
 // Compose implements mirror.Composer.
@@ -74,8 +75,10 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	limited, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
 	next, kept := &rendering{}, s.expiring.stillKept()
+	s.superseded.update(s.goodText(), s.latest(), s.latest()) // a text may have passed since the last rendering
 	_, err = s.store.View(limited, func(now Reader) error {
-		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, map[string]Value{}})
+		now, next.read = s.noting(now)
+		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, s.superseded.usable()})
 		return ctx.Err()
 	})
 	if err != nil {

@@ -62,6 +62,7 @@ type listedValue struct {
 	hasText bool // the template has read it, and not only its name
 	// resumed says that it renews the version that was listed before it. The agent starts anew with a renewal that arrives after the expiry.
 	resumed bool
+	until   time.Time // when a value of superseded expires; zero: never, or not known
 }
 
 // expiring has the values with a TTL of the last text. It is safe for concurrent use.
@@ -290,6 +291,9 @@ type savedValue struct {
 	Text    []byte `json:"text,omitempty"`
 	HasText bool   `json:"has_text,omitempty"`
 	Resumed bool   `json:"resumed,omitempty"`
+
+	Lasts bool      `json:"lasts,omitempty"` // it has no TTL
+	Until time.Time `json:"until,omitzero"`
 }
 
 func saveListed(file string, values []listedValue) error {
@@ -301,7 +305,10 @@ func saveListed(file string, values []listedValue) error {
 	}
 	saved := make([]savedValue, len(values))
 	for i, v := range values {
-		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText, Resumed: v.resumed}
+		saved[i] = savedValue{
+			Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
+			HasText: v.hasText, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
+		}
 	}
 	text, err := json.Marshal(saved)
 	if err != nil {
@@ -320,8 +327,8 @@ func readListed(file string) (values []listedValue) {
 	for _, s := range saved {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {
-			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: true}
-			values = append(values, listedValue{Value: v, hasText: s.HasText, resumed: s.Resumed})
+			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: !s.Lasts}
+			values = append(values, listedValue{Value: v, hasText: s.HasText, resumed: s.Resumed, until: s.Until})
 		}
 	}
 	return sortListed(values)

@@ -26,11 +26,13 @@ func newKeepingReader(store Reader, candidates []listedValue) *keepingReader {
 	}
 }
 
-// mayStay reports whether a value may outlast its expiry. One whose mode keeps other users out is taken for a secret.
-func mayStay(v Value) bool {
+// mayStay reports whether a value may outlast its expiry.
+func mayStay(v Value) bool { return v.Expires && !isSecret(v) }
+
+// isSecret reports whether the mode of a value keeps other users out.
+func isSecret(v Value) bool {
 	const othersRead = 0o004
-	public := v.Mode == 0 || v.Mode&othersRead != 0
-	return v.Expires && public
+	return v.Mode != 0 && v.Mode&othersRead == 0
 }
 
 // Get implements Reader.

@@ -5,12 +5,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
-	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -78,9 +76,10 @@ type Source struct {
 
 	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
 
-	expiring *expiring
-	editions *editions
-	fails    pause.Signal // see Fails
+	expiring   *expiring
+	editions   *editions
+	superseded *superseded
+	fails      pause.Signal // see Fails
 
 	mu       sync.Mutex
 	last     *rendering
@@ -97,7 +96,7 @@ func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
-		fails: pause.NewSignal(),
+		superseded: openSuperseded(o.Memory), fails: pause.NewSignal(),
 	}
 }
 
@@ -112,8 +111,9 @@ type rendering struct {
 	at     time.Time // when it was finished
 	took   time.Duration
 
-	listed []listedValue // with a TTL, by path
-	added  []listedValue // those of them that have expired
+	read   map[string]Value // see Source.noting
+	listed []listedValue    // with a TTL, by path
+	added  []listedValue    // those of them that have expired
 
 	// What the last good text depends on, and this one does not: see lastgood.go.
 	good     mirror.GoodText
@@ -159,6 +159,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 	defer cancel()
 	var next *rendering
 	cursor, err := s.store.View(limited, func(r Reader) error {
+		r, read := s.noting(r)
 		next = &rendering{}
 		lists := newKeepingReader(r, candidates)
 		next.Result, next.err = s.from(limited, lists)
@@ -174,6 +175,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 			next.Used.addUnreached(r, next.Used.named)
 		}
 		s.readForGood(next, r, candidates)
+		next.read = read
 		return ctx.Err()
 	})
 	if err != nil {
@@ -211,6 +213,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 			return nil, err
 		}
 	}
+	s.superseded.update(next.good, s.latest(), next)
 	next.file, next.at = s.fileOf(next, s.editionOf(next)), time.Now()
 	next.took = next.at.Sub(start)
 	s.mu.Lock()
@@ -368,9 +371,11 @@ func (s *Source) Fetch(_ context.Context, versions map[string]record.Version, fn
 	if !asked || last.at.IsZero() {
 		return nil
 	}
+	s.superseded.update(s.goodText(), last, last)
 	if !v.IsZero() && v != last.file.Version && v == composed.file.Version {
 		last = composed
 	}
+	s.superseded.offer(last)
 	if last.err != nil {
 		return fn(last.file, mirror.Unreadable{Err: last.err})
 	}
@@ -380,133 +385,4 @@ func (s *Source) Fetch(_ context.Context, versions map[string]record.Version, fn
 // Absences implements mirror.Source: an old text is never better than the present one.
 func (s *Source) Absences(context.Context, map[string]record.Version) (map[string]mirror.Absence, error) {
 	return nil, nil //nolint:nilnil // all are Gone
-}
-
-// Watch implements mirror.Source. The cursor is that of the last text.
-func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) error) error {
-	s.work.Begin()
-	defer s.work.End()
-	now := s.latest()
-	for {
-		cause, err := s.changed(ctx, now, fn)
-		if err != nil {
-			return err
-		}
-		s.work.Allow(now.took)
-		pause.For(ctx, now.took-time.Since(now.at)) // values that change all the time take half a processor at most
-		next, err := s.render(ctx)
-		if err != nil {
-			return err
-		}
-		if next.latest > now.latest { // it may be a later write than the one that the watch has reported, such as the end of an import
-			cause.Complete = cause.Complete || next.latest.Complete()
-		}
-		if next.file != now.file {
-			if err := fn(mirror.Change{File: next.file, Complete: cause.Complete, Expiring: cause.Expiring}); err != nil {
-				return err
-			}
-		}
-		now = next
-	}
-}
-
-// Stalled reports whether Watch hangs, for instance on a file of this host that the template reads.
-func (s *Source) Stalled() bool { return s.work.Stalled() }
-
-// passConfirmation reports the confirmation of a used value as one of the file. The text stays the same, but may go live now.
-func (s *Source) passConfirmation(r *rendering, c mirror.Change, fn func(mirror.Change) error) error {
-	if !c.Deleted || !record.Confirms(c.Path) {
-		return nil
-	}
-	if _, uses := r.Used.Version(path.Dir(c.Path)); !uses {
-		return nil
-	}
-	return fn(mirror.Change{File: mirror.File{Path: record.Confirmation(s.Path(), r.file.Version)}, Deleted: true})
-}
-
-var errChanged = errors.New("a used value has changed")
-
-// changed returns nil when something is not as it was for a rendering, or when it is time to try again what failed. It hands on
-// up to which state of the store nothing was. Cause ends the write that changed a value; zero: none did.
-func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.Change) error) (cause mirror.Change, err error) {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watch := make(chan error, 1)
-	var last mirror.Change // of that write; set before errChanged
-	readAny := r.Used.readAny() || r.tried.readAny() || r.forGood.readAny()
-	if readAny { // else the store would deny the watch; what failed is tried again anyway
-		prefix := common(r.paths)
-		watching.Go(func() {
-			concerned, lasting := false, false
-			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
-				if c.Path == "" {
-					return reached(c)
-				}
-				if err := s.passConfirmation(r, c, reached); err != nil {
-					return err
-				}
-				used, uses := r.version(c.Path)
-				renewal := !c.Deleted && c.Version == used
-				if renewal {
-					s.expiring.noteRenewal(c.Path)
-				}
-				staysOut := !c.Deleted && (c.Version == r.held[c.Path] || c.Version == r.tried.versions[c.Path])
-				concerned = concerned || uses && !renewal && !staysOut
-				lasting = lasting || uses && !c.Expiring
-				if concerned && !c.More {
-					last = c
-					last.Expiring = !lasting
-					return errChanged
-				}
-				return nil
-			})
-		})
-	} else if err := reached(mirror.Change{}); err != nil {
-		return cause, err
-	}
-	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
-	if r.searching {
-		every = pollEvery
-	}
-	askAfter := askKeepMin
-	var askKeep <-chan time.Time
-	if len(r.added) > 0 {
-		askKeep = time.After(askAfter)
-	}
-	good := r.good
-	for {
-		s.work.Allow(every)
-		select {
-		case <-s.expiring.released:
-			return cause, nil
-		case <-askKeep:
-			gone, err := s.askKeep(ctx, r.added)
-			if err != nil || len(gone) > 0 {
-				return cause, err
-			}
-			askAfter = min(2*askAfter, askKeepMax)
-			askKeep = time.After(askAfter)
-		case <-ctx.Done():
-			return cause, ctx.Err()
-		case err := <-watch:
-			if errors.Is(err, errChanged) {
-				return last, nil
-			}
-			if err == nil {
-				err = errors.New("the watch ended")
-			}
-			return cause, err
-		case <-pause.Beat(every):
-			if r.failure() != nil || r.Used.filesChanged() {
-				return cause, nil
-			}
-			before := good
-			good = s.goodText()
-			if good != before && !slices.Equal(s.onlyIn(good, r), r.goodKeys) {
-				return cause, nil
-			}
-		}
-	}
 }

@@ -8301,7 +8301,9 @@ type WaveAnswer struct {
 	// Of a refusal, as progress.FailureKind.
 	Grounds uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	// To a question with a change: the host has no mirror with these waves, so its answer about other paths would be the same.
-	NoMirror      bool `protobuf:"varint,40,opt,name=no_mirror,json=noMirror,proto3" json:"no_mirror,omitempty"`
+	NoMirror bool `protobuf:"varint,40,opt,name=no_mirror,json=noMirror,proto3" json:"no_mirror,omitempty"`
+	// To a question with a change: the paths whose versions have passed there, and have run for the hold.
+	Passed        []string `protobuf:"bytes,41,rep,name=passed,proto3" json:"passed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8418,6 +8420,13 @@ func (x *WaveAnswer) GetNoMirror() bool {
 		return x.NoMirror
 	}
 	return false
+}
+
+func (x *WaveAnswer) GetPassed() []string {
+	if x != nil {
+		return x.Passed
+	}
+	return nil
 }
 
 // WaveObstacle is wave.Blocker.
@@ -9175,7 +9184,9 @@ type MirrorTurn struct {
 	Held bool   `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
 	Why  string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
 	// With held: a path of the write that was refused. Empty: not known.
-	Culprit       string `protobuf:"bytes,40,opt,name=culprit,proto3" json:"culprit,omitempty"`
+	Culprit string `protobuf:"bytes,40,opt,name=culprit,proto3" json:"culprit,omitempty"`
+	// The values that have had their turn, even if others wait. See mirror.Mirror.Release.
+	Released      []*WaitingValue `protobuf:"bytes,41,rep,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9236,6 +9247,13 @@ func (x *MirrorTurn) GetCulprit() string {
 		return x.Culprit
 	}
 	return ""
+}
+
+func (x *MirrorTurn) GetReleased() []*WaitingValue {
+	if x != nil {
+		return x.Released
+	}
+	return nil
 }
 
 type ReportMirrorResponse struct {
@@ -10754,7 +10772,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\btemplate\x18\b \x01(\tR\btemplate\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
 	"\x04left\x18) \x01(\bR\x04left\x12\x14\n" +
-	"\x05stops\x18* \x01(\bR\x05stops\"\xf2\x03\n" +
+	"\x05stops\x18* \x01(\bR\x05stops\"\x8a\x04\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -10769,7 +10787,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06behind\x18\n" +
 	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
 	"\agrounds\x18\v \x01(\rR\agrounds\x12\x1b\n" +
-	"\tno_mirror\x18( \x01(\bR\bnoMirror\"m\n" +
+	"\tno_mirror\x18( \x01(\bR\bnoMirror\x12\x16\n" +
+	"\x06passed\x18) \x03(\tR\x06passed\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -10850,13 +10869,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
 	"\acommand\x18\x04 \x01(\bR\acommand\x12\x18\n" +
 	"\acontent\x18\n" +
-	" \x01(\fR\acontent\"`\n" +
+	" \x01(\fR\acontent\"\x98\x01\n" +
 	"\n" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
-	"\aculprit\x18( \x01(\tR\aculprit\"\xb3\x03\n" +
+	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
+	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xb3\x03\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -11268,109 +11288,110 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	122, // 96: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
 	122, // 97: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
 	121, // 98: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	127, // 99: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	125, // 100: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	123, // 101: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	122, // 102: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	121, // 103: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	123, // 104: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	64,  // 105: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 106: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 107: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 108: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 109: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 110: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 111: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 112: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 113: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 114: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 115: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 116: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 117: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 118: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 119: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 120: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 121: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 122: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 123: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 124: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 125: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 126: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 127: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 128: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 129: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 130: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 131: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 132: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 133: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 134: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 135: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 136: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 137: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 138: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 139: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 140: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 141: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 142: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 143: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 144: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 145: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 146: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 147: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 148: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 149: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 150: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 151: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 152: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 153: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 154: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 155: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 156: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 157: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 158: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 159: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 160: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 161: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 162: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 163: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 164: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 165: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 166: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 167: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 168: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 169: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 170: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 171: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 172: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 173: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 174: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 175: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 176: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 177: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 178: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 179: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 180: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 181: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 182: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 183: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 184: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 185: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 186: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 187: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 188: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 189: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 190: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 191: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 192: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 193: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 194: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 195: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 196: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	157, // [157:197] is the sub-list for method output_type
-	117, // [117:157] is the sub-list for method input_type
-	116, // [116:117] is the sub-list for extension type_name
-	115, // [115:116] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	122, // 99: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	127, // 100: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	125, // 101: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	123, // 102: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	122, // 103: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	121, // 104: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	123, // 105: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	64,  // 106: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 107: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 108: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 109: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 110: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 111: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 112: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 113: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 114: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 115: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 116: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 117: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 118: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 119: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 120: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 121: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 122: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 123: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 124: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 125: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 126: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 127: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 128: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 129: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 130: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 131: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 132: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 133: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 134: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 135: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 136: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 137: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 138: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 139: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 140: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 141: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 142: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 143: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 144: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 145: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 146: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 147: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 148: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 149: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 150: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 151: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 152: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 153: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 154: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 155: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 156: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 157: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 158: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 159: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 160: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 161: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 162: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 163: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 164: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 165: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 166: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 167: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 168: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 169: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 170: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 171: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 172: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 173: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 174: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 175: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 176: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 177: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 178: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 179: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 180: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 181: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 182: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 183: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 184: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 185: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 186: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 187: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 188: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 189: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 190: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 191: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 192: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 193: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 194: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 195: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 196: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 197: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	158, // [158:198] is the sub-list for method output_type
+	118, // [118:158] is the sub-list for method input_type
+	117, // [117:118] is the sub-list for extension type_name
+	116, // [116:117] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }

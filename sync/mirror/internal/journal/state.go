@@ -94,6 +94,7 @@ func (l *state) apply(n Record) error {
 		l.dirs[d] = true
 	}
 	for _, f := range n.Base {
+		l.changes.moveValues(f.Path, changedValues(l.base[f.Path].MadeOf, f.MadeOf))
 		l.base[f.Path] = bases[f.Path]
 	}
 	for _, d := range n.Due {
@@ -136,12 +137,17 @@ func (l *state) conclude(o Outcome) {
 		failed[p] = true
 	}
 	changed, alters := make(map[string]Mark), false
+	var composed string // a mirror has one such file at most
+	var values []string
 	for _, f := range l.Staged {
 		if failed[f.Path] {
 			continue
 		}
 		b, _ := f.Base() // apply has looked at it
 		alters = alters || f.Temp != "" || b.Hash != l.base[f.Path].Hash
+		if b.MadeOf != "" {
+			composed, values = f.Path, changedValues(l.base[f.Path].MadeOf, b.MadeOf)
+		}
 		l.changing(f.Path)
 		l.base[f.Path] = b
 		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
@@ -167,6 +173,7 @@ func (l *state) conclude(o Outcome) {
 	}
 	if l.ID != "" {
 		l.changes.moved(o, changed, alters)
+		l.changes.moveValues(composed, values)
 	}
 	if swapped { // a run may have ended meanwhile
 		l.promoteAll()

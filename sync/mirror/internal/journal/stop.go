@@ -17,7 +17,7 @@ type StoppedValue struct {
 	Held    string  `json:"held,omitempty"`   // or why it waits for another host
 	// Suspect, without a Version, says that the value is not stopped, but was there when this mirror refused the change. It may have been the cause.
 	Suspect bool `json:"suspect,omitempty"`
-	// Apart, without a Version, says that the value was refused together with other writes, and has yet to be tried on its own.
+	// Apart, without a Version, says that the value was refused together with other writes, and has yet to be tried with fewer.
 	Apart bool `json:"apart,omitempty"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -16,7 +17,7 @@ import (
 // other paths are set aside, and so are their deletes. They form a second change, with its own gate, on top of the last good state. If
 // that is stopped too, its values wait until they are replaced, and later ones pass again. When the first change ends, they take its place.
 //
-// A command cannot say which value it refuses. So writes that it has refused together are tried once more, each on its own.
+// A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups.
 //
 // A write is never split: if one of its values or deletes belongs to the stopped change, all do. Paths in this file are those of the source.
 
@@ -85,14 +86,24 @@ func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, er
 	if refused && len(aside) > 0 {
 		return true, s.blameWithout(stop, stopped, aside)
 	}
-	return len(stopped) < len(all.differences), s.o.Journal.SetStop(stop)
+	return len(stopped) < len(all.differences)+len(all.aside), s.o.Journal.SetStop(stop)
+}
+
+// stopRefused records the stop of a change that was just refused, before the next plan has other backends.
+func (s *Stepper) stopRefused(all parts, whole step) error {
+	if err := s.keepRefusal(all, whole); err != nil {
+		return err
+	}
+	_, err := s.noteStop(all, whole, Turn{})
+	return err
 }
 
 // blameWithout leaves a refusal to the change without the backends that came at the same time. Their own try shows whether that is right,
 // see stopAlone.
 func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference) error {
+	guessed := !slices.ContainsFunc(stopped, func(d difference) bool { return !d.expires }) // so the fault is likely among the others
 	for _, d := range backends {
-		stop.Values[d.Path] = journal.StoppedValue{Suspect: true}
+		stop.Values[d.Path] = journal.StoppedValue{Suspect: true, Apart: guessed}
 	}
 	refusal := s.o.Journal.Summary().Refused
 	refusal.Change = s.digestChange(stopped)
@@ -114,15 +125,28 @@ func writeOf(change []difference, path string) []difference {
 // oneWrite returns the values of the nth oldest write, counted in a circle, and the others. A value whose write is not known
 // goes with any.
 func oneWrite(values []difference, n int) (write, others []difference) {
-	var writes []record.Version
+	writes := writesOf(values)
+	return partition(values, func(d difference) bool { return d.by.IsZero() || d.by.Write == writes[n%len(writes)].Write })
+}
+
+// oldestWrites returns the values of the n oldest writes, and those whose write is not known.
+func oldestWrites(values []difference, n int) []difference {
+	writes := writesOf(values)
+	if n < len(writes) {
+		values, _ = partition(values, func(d difference) bool { return d.by.Compare(writes[n]) < 0 })
+	}
+	return values
+}
+
+// writesOf returns the first version of each known write, the oldest first.
+func writesOf(values []difference) (writes []record.Version) {
 	for _, d := range values {
 		if !d.by.IsZero() {
 			writes = append(writes, d.by)
 		}
 	}
 	slices.SortFunc(writes, record.Version.Compare)
-	writes = slices.CompactFunc(writes, func(a, b record.Version) bool { return a.Write == b.Write })
-	return partition(values, func(d difference) bool { return d.by.IsZero() || d.by.Write == writes[n%len(writes)].Write })
+	return slices.CompactFunc(writes, func(a, b record.Version) bool { return a.Write == b.Write })
 }
 
 // separate returns the differences that belong to the stopped change, and those that are set aside.
@@ -172,18 +196,25 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 	if err := s.o.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {
 		return err
 	}
+	all.differences = stopped // even if the others stay in the text, they make no new change of it
+	_, err := s.reduce(ctx, all, stopped, aside)
+	return err
+}
+
+// reduce leaves some differences as the change, and sets the others aside. It returns false if no text can be made without them.
+func (s *Stepper) reduce(ctx context.Context, all *parts, change, aside []difference) (bool, error) {
 	if s.o.Composer != nil {
 		f, ok, err := s.o.Composer.Compose(ctx, all.valuesWithout(ParseValues(all.change[0].Desired.MadeOf), aside))
-		if err != nil || !ok { // the store lacks an earlier version, so all is one change
-			return err
+		if err != nil || !ok {
+			return false, err
 		}
 		all.text = f
 	} else {
 		isAside := pathsOf(aside)
 		all.change, all.asideItems = partition(all.change, func(i plan.Item) bool { return !isAside[s.absolute(i.Path)] })
 	}
-	all.differences, all.aside = stopped, aside
-	return nil
+	all.differences, all.aside = change, aside
+	return true, nil
 }
 
 // succeed returns the stop after the stopped change has gone: the values that were stopped on their own take its place. If this mirror
@@ -278,9 +309,12 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 	stop := s.o.Journal.Stop()
 	stopped, values := partition(aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
 	apart, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Apart })
+	suspects, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Suspect })
 	switch {
 	case len(apart) > 0:
-		values, _ = oneWrite(apart, 0)
+		values = oldestWrites(apart, s.groupSize())
+	case len(suspects) > 0: // with later ones, a bad one would be loaded once more
+		values = suspects
 	case len(values) == 0 && s.retry && s.tried.aside == "":
 		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
 		values, _ = oneWrite(values, s.retries)
@@ -290,7 +324,17 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 	return values, false
 }
 
-// tryApart records that the writes of some values are to be tried one by one.
+// groupSize returns how many of the writes that were refused together are tried next. A check refuses at no cost, while each pass may
+// take a probe, so groups grow and shrink then. What the service must load to refuse it is tried one write at a time.
+func (s *Stepper) groupSize() int {
+	now := s.o.Journal.Summary()
+	if cmp.Or(now.RefusedPart, now.Refused).Kind != progress.FailureCheck {
+		return 1
+	}
+	return max(s.group, 1)
+}
+
+// tryApart records that the writes of some values are to be tried in smaller groups.
 func (s *Stepper) tryApart(values []difference) error {
 	stop := s.o.Journal.Stop()
 	for _, d := range values {
@@ -301,12 +345,19 @@ func (s *Stepper) tryApart(values []difference) error {
 
 // advanceAside tries the values that are set aside, if it is their turn. It reports whether it has changed anything.
 func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duties step) (more bool, err error) {
+	if all.released && !s.IsStopped() { // what came later is the next change
+		return false, nil
+	}
 	values, retry := s.nextAside(all.aside)
+	ahead, _ := s.o.Gate.Aside.releasedValues().divide(values)
+	if len(ahead) > 0 {
+		values = ahead
+	}
 	files := make(map[string]Planned, len(values))
 	for _, d := range values {
 		files[d.Path] = d.Planned
 	}
-	turn, _ := s.o.Gate.Aside.ask(files, false, Turn{Take: retry || !s.o.Waves})
+	turn, _ := s.o.Gate.Aside.ask(files, false, Turn{Take: retry || len(ahead) > 0 || !s.o.Waves})
 	switch {
 	case len(values) == 0:
 		return false, nil
@@ -325,10 +376,12 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	}
 	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
 		if err := s.applyPart(ctx, p, st); err != nil || s.refusal == "" {
+			s.group = len(all.aside)
 			return true, err
 		}
 	}
-	if _, others := oneWrite(values, 0); len(others) > 0 {
+	s.group = len(writesOf(values)) / 2
+	if s.group > 0 {
 		return true, s.tryApart(values)
 	}
 	refusal := s.o.Journal.Summary().RefusedPart

@@ -58,6 +58,7 @@ type Gate struct {
 	final   bool               // an operator has confirmed it
 	asked   map[string]Planned // see Unproven
 	aside   map[string]Aside   // see SetAside
+	turns   released           // see Release
 	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
@@ -131,11 +132,33 @@ func (g *Gate) Decide(files map[string]Planned, t Turn) {
 	t.Confirmed = t.Confirmed && t.Take
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if t.Held {
+		g.turns = nil
+	}
 	p := &g.pending
 	if p.is(files) && p.Decision != t && (t.Confirmed || !p.Refused && !p.Decision.Take) {
 		p.Decision = t
 		pause.Wake(g.decided)
 	}
+}
+
+// Release is mirror.Mirror.Release. Nobody may change the map afterwards.
+func (g *Gate) Release(values map[string]Planned) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(values) == 0 || len(g.pending.Waiting()) == 0 || maps.Equal(g.turns, values) {
+		return
+	}
+	g.turns = values
+	if !g.pending.Decision.Take { // else a pass is due already
+		pause.Wake(g.decided)
+	}
+}
+
+func (g *Gate) releasedValues() released {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.turns
 }
 
 // ask returns the decision about a change, and what is pending from now on. Own is the caller's decision; the zero value is none. What
@@ -185,7 +208,7 @@ func (g *Gate) endTurn(partial bool) {
 func (g *Gate) clear() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.asked = nil
+	g.asked, g.turns = nil, nil
 	g.set(Pending{})
 }
 

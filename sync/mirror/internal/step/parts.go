@@ -48,6 +48,7 @@ type parts struct {
 	asideItems []plan.Item
 	inherited  journal.Refusal // of values that have become the change; zero: none
 	top        Values          // of a composed file: its last good values, with the steps that wait for nobody
+	released   bool            // the change has had its turn, see released.go
 	text       plan.Desired    // of a composed file: the change without what is set aside
 }
 

@@ -84,7 +84,7 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 	edited := s.o.Composer != nil && r.MadeOf == madeOf // the same values give another text
 	next := before
 	if r.State == state || sameChange && !edited {
-		next = r
+		next, s.refusedNow[state] = r, s.refusedNow[r.State]
 		next.State, next.Change, next.Commands, next.MadeOf = state, whole.change, s.digestCommands(), madeOf
 	}
 	if all.moves { // that may be the repair

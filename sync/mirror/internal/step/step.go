@@ -3,7 +3,7 @@
 // steps apply on top of that:
 //
 //	part     what is in it                                              waits for waves  commands can refuse it
-//	change   all other differences from the source; never split         yes              yes
+//	change   all other differences; only released.go splits them        yes              yes
 //	aside    values with a TTL behind a stopped change, see aside.go    yes              yes
 //	exempt   rollouts, confirmed removals, the value before a           no               yes
 //	         revoked one
@@ -74,6 +74,7 @@ type Options struct {
 	Direction    plan.Direction
 	RestoreDrift bool
 	Waves        bool         // changes wait for their turn
+	Probes       bool         // a step lasts for the hold
 	Guarded      bool         // a change can wait or be refused
 	Once         bool         // the session ends when everything is done
 	Commands     string       // names the commands that can refuse a change
@@ -105,6 +106,8 @@ type Stepper struct {
 	split bool // a rollout hides a part of the change in the last plan
 
 	plannedAt  time.Time           // when the last plan began
+	probed     time.Time           // see noteProbe
+	failedLast bool                // the same
 	causes     map[string]Cause    // of the last plan, by path
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
@@ -112,6 +115,7 @@ type Stepper struct {
 	tried      attempts
 	refusedNow map[string]bool    // digests of the states that were refused in this pass
 	unwritten  map[Planned]string // see returnTurn
+	group      int                // see groupSize
 	retries    int                // of values that are set aside, see nextAside
 }
 
@@ -128,6 +132,9 @@ func New(o Options) *Stepper {
 func (s *Stepper) BeginPass(confirmed layout.Set) {
 	s.confirmed, s.tried, s.now.NextExpiry = confirmed, attempts{}, time.Time{}
 }
+
+// SourceMoved says that the next plan of this pass has other desired files, which may be the repair.
+func (s *Stepper) SourceMoved() { s.tried.refusal = "" }
 
 // EndPass ends a pass. With again, the next step needs a new session: its desired files are other ones.
 func (s *Stepper) EndPass() (again bool, err error) {
@@ -215,6 +222,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if err := s.setAside(ctx, &all); err != nil {
 		return false, err
 	}
+	if err := s.takeReleased(ctx, &all); err != nil {
+		return false, err
+	}
 	s.publishAside(all.aside)
 	whole := s.wholeStep(p, all)
 	if err := s.keepRefusal(all, whole); err != nil {
@@ -240,13 +250,18 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
 	first := !goes || !whole.forced && s.o.Journal.Summary().Refuses()
 	onTop := len(all.change) > 0 && s.o.Journal.FileCount() > 0 // an empty directory has no state to add to
-	if len(exempt.items) > 0 && onTop && first && !tried.exempt && s.refusalOf(exempt) == "" {
+	untried := len(exempt.items) > 0 && !tried.exempt && s.refusalOf(exempt) == ""
+	if untried && onTop && first && !s.expiriesWait(all) {
 		tried.exempt = true
 		return true, s.applyPart(ctx, p, exempt)
 	}
 	if goes {
 		tried.refusal, err = s.applyWhole(ctx, p, whole)
-		asideIsNext := len(all.aside) > 0 && tried.refusal == "" && !tried.repaired // they are the change now
+		if err == nil && tried.refusal != "" && s.o.Probes {
+			err = s.stopRefused(all, whole)
+		}
+		passed := tried.refusal == "" && !s.o.Dir.Outdated()
+		asideIsNext := passed && len(all.aside) > 0 && !tried.repaired // they are the change now
 		tried.whole, tried.repaired = !asideIsNext, tried.repaired || asideIsNext
 		return tried.refusal != "" || asideIsNext, err
 	}
@@ -306,5 +321,9 @@ func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
 			return err
 		}
 	}
-	return s.o.Dir.Apply(ctx, p)
+	err := s.o.Dir.Apply(ctx, p)
+	if s.o.Waves && s.o.Probes && !st.forced {
+		s.noteProbe()
+	}
+	return err
 }

@@ -1,0 +1,237 @@
+package mirrors
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/internal/testslow"
+)
+
+// In these tests, backends come and go faster than a wave passes.
+
+var balancers = []hostKind{
+	{template: true, rollback: true, probe: true},
+	{template: true, rollback: true, probe: true, service: true},
+	{template: true},
+	{rollback: true, probe: true, service: true},
+}
+
+// deployment replaces the backends of a world, one at a time.
+type deployment struct {
+	*world
+	every    time.Duration
+	deletes  bool // else the old backend only ceases to renew
+	replaced int
+}
+
+const deployed = 6 // backends at any time
+
+// start registers the first backends, and boots the hosts.
+func (d *deployment) start(hold string) {
+	d.byChance = true // which backends share a step
+	d.backends.mu.Lock()
+	d.backends.ttl = 15 * time.Second
+	d.backends.mu.Unlock()
+	for i := range deployed {
+		d.register(fmt.Sprint("web", i), "up")
+	}
+	for _, h := range d.hosts[:3] {
+		h.hold = hold
+		d.boot(h)
+	}
+	d.pass(simSettle / 2)
+}
+
+// pass lets some time pass, in which the backends renew.
+func (d *deployment) pass(left time.Duration) {
+	const between = 4 * time.Second
+	for ; left > 0; left -= between {
+		d.must(d.renew(d.t.Context()))
+		time.Sleep(min(left, between))
+	}
+}
+
+// abandon has a backend renew no more.
+func (d *deployment) abandon(name string) {
+	d.backends.mu.Lock()
+	defer d.backends.mu.Unlock()
+	delete(d.backends.values, name)
+	delete(d.values, name)
+}
+
+// replace replaces n backends, and requires that no host ever lacks more than the newest few.
+func (d *deployment) replace(n, mayLack int) {
+	d.t.Helper()
+	for range n {
+		d.register(fmt.Sprint("web", d.replaced+deployed), "up")
+		if old := fmt.Sprint("web", d.replaced); d.deletes {
+			d.register(old, "")
+		} else {
+			d.abandon(old)
+		}
+		d.replaced++
+		d.pass(d.every)
+		d.wantEverywhere(fmt.Sprintf("web%d=up", d.replaced+deployed-1-mayLack))
+	}
+}
+
+func (d *deployment) wantEverywhere(word string) {
+	d.t.Helper()
+	for _, h := range d.started() {
+		if !slices.Contains(strings.Fields(h.state()), word) {
+			d.t.Fatalf("after %d backends, %s lacks %s:\n%s", d.replaced, h.name, word, d.world)
+		}
+	}
+}
+
+func TestG14_DeploymentDrainsNoHost(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for _, deletes := range []bool{false, true} {
+		t.Run(fmt.Sprint("deletes=", deletes), func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				d := deployment{world: w, every: 8 * time.Second, deletes: deletes}
+				d.start("10s")
+				d.replace(4, 4)
+				w.write(map[string]string{"site": "better"})
+				d.replace(6, 4)
+				d.wantEverywhere("site=better")
+				d.pass(simSettle)
+				w.wantCurrent(w.started()...)
+			}, balancers...)
+		})
+	}
+}
+
+func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, fault := range map[string]func(*world){
+		"site":    func(w *world) { w.write(map[string]string{"site": "bad"}) },
+		"backend": func(w *world) { w.register("wrong", "bad") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				d := deployment{world: w, every: 14 * time.Second}
+				d.start("10s")
+				d.replace(2, 4)
+				fault(w)
+				d.replace(6, 5)
+				d.replace(2, 3)
+				w.wantBadOn(1)
+				w.wantLoaded("bad", 2) // beside other backends, and alone
+				for _, h := range w.hosts[1:3] {
+					w.wantStatus(h, h.state(), "stopped it")
+				}
+				w.write(map[string]string{"site": "better"})
+				w.register("wrong", "right")
+				d.replace(5, 4)
+				d.wantEverywhere("site=better")
+				d.wantEverywhere("wrong=right")
+			}, balancers[0], balancers[1], balancers[3])
+		})
+	}
+}
+
+func TestG14_BackendThatACheckRefusesHoldsUpNoCrowd(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.byChance = true // which backends share a step
+		w.bootAllButLast()
+		for i := range 60 {
+			w.register(fmt.Sprint("web", i), "up")
+			if i == 40 {
+				w.register("wrong", "bad")
+			}
+		}
+		time.Sleep(3 * simSettle / 2)
+		delete(w.values, "wrong")
+		w.wantCurrent(w.started()...)
+		w.wantBadOn(1)
+	}, hostKind{template: true, check: true, rollback: true, probe: true})
+}
+
+func TestG14_DeploymentPassesAValueThatNeverRests(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, every: 8 * time.Second}
+		d.start("10s")
+		for range 10 {
+			w.write(map[string]string{"logo": w.next("")})
+			d.replace(1, 4)
+		}
+		d.pass(simSettle)
+		w.wantCurrent(w.started()...)
+	}, balancers[0], balancers[3])
+}
+
+func TestG14_DeploymentPassesALongProbe(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, every: 25 * time.Second}
+		d.start("30s")
+		d.replace(10, 4)
+	}, balancers[0])
+}
+
+func TestG14_BackendThatGoesDuringAProbeCostsNoVerdict(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for _, site := range []string{"bad", "better"} {
+		for _, deletes := range []bool{false, true} {
+			t.Run(fmt.Sprint(site, ",deletes=", deletes), func(t *testing.T) {
+				withHosts(t, func(w *world) {
+					d := deployment{world: w}
+					d.start("10s")
+					if !deletes {
+						d.abandon("web0")
+					}
+					d.pass(6 * time.Second)
+					w.write(map[string]string{"site": site})
+					d.pass(5 * time.Second)
+					if deletes {
+						w.register("web0", "")
+					}
+					d.pass(15 * time.Second)
+					if site == "better" {
+						d.wantEverywhere("site=better")
+					}
+					d.pass(simSettle)
+					w.wantLoaded("bad", 1)
+				}, balancers[0], balancers[3])
+			})
+		}
+	}
+}
+
+func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute))) // the last version of each half minute stays
+		good := write(w.t, w.store, putOp("site", "better"))
+		time.Sleep(simSettle / 4)
+		for range 30 {
+			w.write(map[string]string{"site": w.next("bad")})
+		}
+		time.Sleep(simSettle / 2)
+		snap, err := w.store.Snapshot()
+		w.must(err)
+		defer snap.Close()
+		if _, err := snap.Version("/app/site", good); err == nil {
+			w.t.Fatal("the history still has the good site")
+		}
+		w.register("backend1", "good")
+		time.Sleep(simSettle / 2)
+		w.restartAll()
+		w.register("backend2", "good")
+		time.Sleep(simSettle / 2)
+		for _, h := range w.started() {
+			w.wantStatus(h, "backend1=good backend2=good crt=0 key=0 logo=0 site=better", "")
+		}
+		w.wantBadOn(1)
+	}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+}

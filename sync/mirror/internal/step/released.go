@@ -1,0 +1,110 @@
+package step
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+)
+
+// Backends may come and go faster than a wave passes, so the change as a whole never has its turn. A value that has had its turn
+// therefore keeps it: it goes live on top of the last good state, and the later ones are set aside for that one step. Writes without a
+// TTL still go together, since a later one may be the repair or the rest of a release.
+
+// turnTakes is how long a change needs to get its turn if no other host is in the way.
+const turnTakes = 3 * time.Second
+
+// released are values that have had their turn, by the source's paths. Nobody changes the map.
+type released map[string]Planned
+
+// has reports whether a step is among them. A removal has no version, so it is known by the one that it removes.
+func (r released) has(p Planned) bool {
+	had, ok := r[p.Path]
+	return ok && had.Version == p.Version && (!p.Version.IsZero() || had.Had == p.Had)
+}
+
+// divide returns the differences that may go live now, and those that came later. It splits no write.
+func (r released) divide(change []difference) (ahead, later []difference) {
+	if !slices.ContainsFunc(change, func(d difference) bool { return r.has(d.Planned) }) {
+		return nil, change
+	}
+	isNew := func(d difference) bool { return !r.has(d.Planned) && d.Path != edition } // an edit of the template needs no turn
+	writes, lastingWaits := map[record.ID]bool{}, false
+	waits := func(d difference) bool {
+		ofLaterWrite := !d.by.IsZero() && writes[d.by.Write]
+		return isNew(d) || ofLaterWrite || (lastingWaits && !d.expires)
+	}
+	for known := -1; known < len(later); { // each round may find more writes that wait
+		known = len(later)
+		later, ahead = partition(change, waits)
+		for _, d := range later {
+			writes[d.by.Write], writes[r[d.Path].Version.Write] = true, true
+			lastingWaits = lastingWaits || !d.expires
+		}
+	}
+	return ahead, later
+}
+
+// coverNewPaths reports whether all values have had their turn that a text reads and the last good one does not.
+func (r released) coverNewPaths(good, next Values) bool {
+	for path, v := range next.Shown() {
+		if _, read := good.Get(path); !read && r[path].Version != v {
+			return false
+		}
+	}
+	return true
+}
+
+// takeReleased reduces the change to the values that have had their turn, if there are any.
+func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
+	if len(s.unwritten) > 0 { // these wait for another turn
+		return nil
+	}
+	turns := s.o.Gate.releasedValues()
+	ahead, later := turns.divide(all.differences)
+	if len(ahead) == 0 || s.staysWhole(all) {
+		return nil
+	}
+	if len(later) > 0 && s.IsStopped() { // all that may pass a stopped change is aside already
+		return nil
+	}
+	part := *all
+	if len(later) > 0 {
+		if ok, err := s.reduce(ctx, &part, ahead, later); err != nil || !ok {
+			return err
+		}
+	}
+	madeOf := cmp.Or(part.text.MadeOf, s.desired(s.o.File).MadeOf)
+	if turns.coverNewPaths(all.top, ParseValues(madeOf)) {
+		*all = part
+		all.released = true
+	}
+	return nil
+}
+
+// staysWhole reports whether the change is forced or held as a whole.
+func (s *Stepper) staysWhole(all *parts) bool {
+	forced := all.accepted() || s.o.Gate.Pending().Decision.Confirmed
+	return forced || s.now.FillHeld != "" || s.hidesPartOfChange()
+}
+
+// noteProbe notes the end of a step with a probe. Of several refusals in a row only the first counts, or they could keep expiries waiting.
+func (s *Stepper) noteProbe() {
+	if !s.Refused() || !s.failedLast {
+		s.probed = time.Now()
+	}
+	s.failedLast = s.Refused()
+}
+
+// expiriesWait reports whether the expiries that came during a probe wait a moment for the values that came with them. In a step of
+// their own, they would keep these out for another probe.
+func (s *Stepper) expiriesWait(all parts) bool {
+	until := s.probed.Add(turnTakes)
+	if all.moves || !time.Now().Before(until) {
+		return false
+	}
+	s.expectExpiry(until)
+	return true
+}
