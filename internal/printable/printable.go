@@ -44,6 +44,16 @@ func Text(s string) string {
 	return b.String() + s[copied:]
 }
 
+// Only returns s without the characters that unicode.IsPrint rejects, including tabs and line feeds. It is for one-line summaries.
+func Only(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, s)
+}
+
 // Cut splits a piece of a stream into the part that Text can judge, and an end that depends on the next piece: a carriage return, or
 // the first bytes of a character.
 func Cut(s string) (whole, rest string) {

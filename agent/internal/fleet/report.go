@@ -3,7 +3,6 @@ package fleet
 import (
 	"fmt"
 	"strings"
-	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,6 +11,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/printable"
 )
 
 const (
@@ -95,12 +95,7 @@ func shortText(s string) string {
 	if len(s) > maxHostMessage {
 		s = strings.ToValidUTF8(s[:maxHostMessage], "") + "..."
 	}
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return -1
-	}, s)
+	return printable.Only(s)
 }
 
 // narrowed returns a report without the texts that can name paths which its receiver may not read.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +16,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/printable"
 )
 
 type statusOptions struct{ all bool }
@@ -186,15 +186,7 @@ func outputRows(output string) (rows [][]string) {
 
 // visible returns a line of a command's output without control characters.
 func visible(line string) string {
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		switch {
-		case r == '\t':
-			return ' '
-		case unicode.IsPrint(r):
-			return r
-		}
-		return -1
-	}, line))
+	return strings.TrimSpace(printable.Only(strings.ReplaceAll(line, "\t", " ")))
 }
 
 func indexLine(x *apiv1.Index) string {
