@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/configs/usertext"
+	"syncagent/internal/ioerr"
 	"syncagent/internal/secret"
 )
 
@@ -46,18 +47,10 @@ func (c *Config) ReadInvitation() (Invitation, error) {
 		i, err = c.ParseInvitation(string(text))
 	}
 	if err != nil {
-		return i, &api.Error{Code: api.CodeBadConfig, Err: err, Message: fmt.Sprintf("invitation_file %s: %v", c.InvitationPath, reason(err)),
+		return i, &api.Error{Code: api.CodeBadConfig, Err: err, Message: fmt.Sprintf("invitation_file %s: %v", c.InvitationPath, ioerr.Reason(err)),
 			Hint: "the file holds what `syncagent acl invite` prints, and the agent's user must be able to read it"}
 	}
 	return i, nil
-}
-
-// reason returns an error without the name of its file.
-func reason(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // ParseInvitation reads the text of an invitation to this network. No error quotes it.
@@ -119,7 +112,7 @@ func (c *Config) MakeIdentity() (made bool, err error) {
 	case errors.Is(err, fs.ErrExist): // another process was faster
 		return false, nil
 	case err != nil:
-		return false, &api.Error{Code: api.CodeNoKeyFile, Err: err, Message: fmt.Sprintf("make the identity %s: %v", c.IdentityFile(), reason(err)),
+		return false, &api.Error{Code: api.CodeNoKeyFile, Err: err, Message: fmt.Sprintf("make the identity %s: %v", c.IdentityFile(), ioerr.Reason(err)),
 			Hint: "run `syncagent config prepare` as root, or put the configuration into a directory that the agent may write"}
 	}
 	return true, nil

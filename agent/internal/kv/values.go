@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/ioerr"
 )
 
 // Values over 256 KiB go through the API in pieces: none is ever whole in memory.
@@ -23,7 +24,7 @@ import (
 // ReadValue reads the value of op from r. A large one goes into chunks of the store. Call done after the write has succeeded or
 // failed.
 func (s *Service) ReadValue(ctx context.Context, op *crdtstore.Op, r io.Reader) (done func(), err error) {
-	in := &callerReader{Reader: r}
+	in := &ioerr.Reader{From: r}
 	var first bytes.Buffer
 	n, err := io.CopyN(&first, in, record.MaxInlineValue+1)
 	if n <= record.MaxInlineValue && errors.Is(err, io.EOF) {
@@ -36,28 +37,14 @@ func (s *Service) ReadValue(ctx context.Context, op *crdtstore.Op, r io.Reader) 
 	if err == nil {
 		return op.Upload.Close, nil
 	}
-	if errors.Is(in.failed, os.ErrDeadlineExceeded) {
+	if errors.Is(in.Failed, os.ErrDeadlineExceeded) {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: "the value came too slowly; nothing was written", Err: err,
 			Hint: "send at least 1 KiB a second, without pauses of more than 30 s"}
 	}
-	if _, ours := errors.AsType[*api.Error](in.failed); in.failed != nil && !ours {
+	if _, ours := errors.AsType[*api.Error](in.Failed); in.Failed != nil && !ours {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: "the value broke off; nothing was written", Err: err}
 	}
 	return nil, err
-}
-
-// callerReader remembers whether it was the caller's side that failed.
-type callerReader struct {
-	io.Reader
-	failed error
-}
-
-func (a *callerReader) Read(p []byte) (int, error) {
-	n, err := a.Reader.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		a.failed = err
-	}
-	return n, err
 }
 
 // Upload serves writes of values of any size.

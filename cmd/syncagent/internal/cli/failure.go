@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/ioerr"
 )
 
 // Exit codes are part of the released interface.
@@ -127,12 +127,12 @@ func printError(w io.Writer, e *api.Error, hosts HostProgressError, json bool) {
 
 // ReadFailure returns the error for a file that could not be read. What names its role, such as "policy".
 func ReadFailure(what, name string, err error) *api.Error {
-	return api.Errorf("file", "read %s %s: %w", what, name, convert.Reason(err))
+	return api.Errorf("file", "read %s %s: %w", what, name, ioerr.Reason(err))
 }
 
 // CreateFailure is ReadFailure for a file or directory that could not be created.
 func CreateFailure(what, name string, err error) *api.Error {
-	return api.Errorf("file", "make %s %s: %w", what, name, convert.Reason(err))
+	return api.Errorf("file", "make %s %s: %w", what, name, ioerr.Reason(err))
 }
 
 // ErrPolicyInForce marks errors in the policy in force. They exit with ExitError instead of ExitUsage, because the command line is not

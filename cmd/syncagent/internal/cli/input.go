@@ -9,9 +9,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs/usertext"
+	"syncagent/internal/ioerr"
 )
 
 // OpenFile opens a file that the user named. What names its role in errors.
@@ -80,7 +80,7 @@ func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
 		return nil, TooLarge(what, limit)
 	}
 	if err != nil {
-		return nil, api.Errorf("file", "read %s: %w", what, convert.Reason(err))
+		return nil, api.Errorf("file", "read %s: %w", what, ioerr.Reason(err))
 	}
 	return b, nil
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"syncagent/internal/ioerr"
 )
 
 // Dir is an open directory whose files are values.
@@ -81,7 +83,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			return fmt.Errorf("read directory: %w", err)
 		}
 		if err != nil {
-			if err := fn(dir, Reason(err)); err != nil {
+			if err := fn(dir, ioerr.Reason(err)); err != nil {
 				return err
 			}
 			continue
@@ -117,7 +119,7 @@ func kindOf(t tree, name string, kind fs.FileMode) (fs.FileMode, error) {
 		return 0, errors.New("a symbolic link to nothing")
 	}
 	if err != nil {
-		return 0, Reason(err)
+		return 0, ioerr.Reason(err)
 	}
 	if !info.IsDir() {
 		return info.Mode().Type(), nil
@@ -147,26 +149,18 @@ func readDir(t tree, name string) ([]fs.DirEntry, error) {
 func openRegular(t tree, name string) (*os.File, fs.FileInfo, error) {
 	before, err := t.Lstat(name)
 	if err != nil {
-		return nil, nil, Reason(err)
+		return nil, nil, ioerr.Reason(err)
 	}
 	f, err := t.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, nil, Reason(err)
+		return nil, nil, ioerr.Reason(err)
 	}
 	info, err := f.Stat()
 	if err == nil && (!os.SameFile(before, info) || !info.Mode().IsRegular()) {
 		err = errors.New("it changed while it was read")
 	}
 	if err != nil {
-		return nil, nil, errors.Join(Reason(err), f.Close())
+		return nil, nil, errors.Join(ioerr.Reason(err), f.Close())
 	}
 	return f, info, nil
-}
-
-// Reason returns the reason of a file error without operation and name: the caller names the file.
-func Reason(err error) error {
-	if pe, ok := errors.AsType[*fs.PathError](err); ok {
-		return pe.Err
-	}
-	return err
 }

@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/ioerr"
 )
 
 type backupOptions struct {
@@ -111,7 +111,7 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 		keepEarlier(env, name)
 	}
 	if e := finish(err); e != nil && err == nil {
-		return api.Errorf("file", "write %s: %w", name, convert.Reason(e))
+		return api.Errorf("file", "write %s: %w", name, ioerr.Reason(e))
 	}
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.Backup
 		bar.Set(int(last.GetBlocksDone()), int(last.GetBlocks()))
 	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("write backup: %w", convert.Reason(err))
+		return nil, 0, fmt.Errorf("write backup: %w", ioerr.Reason(err))
 	}
 	if last.GetViewDigest() == "" {
 		return nil, 0, cmp.Or(stream.Err(), errors.New("the backup is incomplete: the agent ended the stream early"))

@@ -15,8 +15,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/ioerr"
 )
 
 // This file protects the earlier backup, which a new one is about to replace.
@@ -106,7 +106,7 @@ func keepEarlier(env *cli.Env, name string) {
 	}
 	kept := name + ".before-damage"
 	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
-		env.Note("warning: the earlier backup could not be kept as %s: %v", kept, convert.Reason(err))
+		env.Note("warning: the earlier backup could not be kept as %s: %v", kept, ioerr.Reason(err))
 		return
 	}
 	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)

@@ -20,6 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/ioerr"
 	"syncagent/internal/shell"
 )
 
@@ -198,7 +199,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		bar.Step()
 		name := record.Relative(prefix, e.GetPath())
-		in := &agentReader{Reader: value}
+		in := &ioerr.Reader{From: value}
 		var err error
 		switch {
 		case name == "":
@@ -217,7 +218,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 			return nil
 		}
 		written++
-		if in.failed == nil {
+		if in.Failed == nil {
 			faulty = err
 		}
 		return err
@@ -243,7 +244,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	}
 	err = out.finish(faulty)
 	if err != nil {
-		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
+		return api.Errorf("file", "write %s: %w", dest, ioerr.Reason(err))
 	}
 	incomplete := rest.report()
 	if dest != "-" {
@@ -257,20 +258,6 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 
 func warnLeftOut(env *cli.Env, path, why string) {
 	fmt.Fprintf(env.Stderr, "syncagent: left out %s: %s\n", path, why)
-}
-
-// agentReader records whether reading from the agent failed.
-type agentReader struct {
-	io.Reader
-	failed error
-}
-
-func (a *agentReader) Read(p []byte) (int, error) {
-	n, err := a.Reader.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		a.failed = err
-	}
-	return n, err
 }
 
 // directories returns the paths that have others below them, and the number of all paths.

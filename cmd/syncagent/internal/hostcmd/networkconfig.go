@@ -15,9 +15,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/ioerr"
 )
 
 // FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that
@@ -76,7 +76,7 @@ func LoadToken(cfg config.Config) (*acl.Token, error) {
 	case api.CodeOf(err) == api.CodeWrongNetwork:
 		code = api.CodeWrongNetwork
 	}
-	return nil, api.Errorf(code, "token file %s: %w", cfg.TokenFile(), convert.Reason(err)).
+	return nil, api.Errorf(code, "token file %s: %w", cfg.TokenFile(), ioerr.Reason(err)).
 		WithHint("copy it from another host, where it is beside the configuration, or run `syncagent join TOKEN` here")
 }
 

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/internal/ioerr"
 	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
@@ -181,7 +181,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 		err = errors.Join(err, device.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("write %s: %w", file, convert.Reason(err))
+		return fmt.Errorf("write %s: %w", file, ioerr.Reason(err))
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"syncagent/agent/keys"
-	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/internal/ioerr"
 )
 
 // KeepMode is the mode that keeps the mode, owner and group of the existing file. An agent may need them to read it.
@@ -28,7 +28,7 @@ func Write(name string, content []byte, mode fs.FileMode) error {
 		err = f.Finish(err)
 	}
 	if err != nil {
-		return fmt.Errorf("write %s: %w", name, convert.Reason(err))
+		return fmt.Errorf("write %s: %w", name, ioerr.Reason(err))
 	}
 	return nil
 }

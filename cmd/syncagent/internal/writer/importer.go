@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/ioerr"
 )
 
 // shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
@@ -346,7 +347,7 @@ func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
 	if errors.Is(err, convert.ErrInput) {
 		return err
 	}
-	return i.skip(path, v.Name, convert.Reason(err))
+	return i.skip(path, v.Name, ioerr.Reason(err))
 }
 
 // covers reports whether an import can replace a path. What stands at the prefix itself is no file below DIR.
