@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
+	"syncagent/internal/pause"
 )
 
 // Members answers other members, and describes this host to the server.
@@ -180,21 +181,13 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 		if err := h.Close(); err != nil {
 			return fmt.Errorf("close %s: %w", l.Addr(), err)
 		}
-		return waitAll(&handlers, closeTimeout)
+		// The connections are closed, but what their requests read from must not go away before they end.
+		if !pause.ForGroup(&handlers, closeTimeout) {
+			return errors.New("stop api: a request did not end in time")
+		}
+		return nil
 	})
 	return group.Wait()
-}
-
-// waitAll waits for requests whose connections were closed: what they read from must not go away before they do.
-func waitAll(handlers *sync.WaitGroup, timeout time.Duration) error {
-	done := make(chan struct{})
-	go func() { handlers.Wait(); close(done) }()
-	select {
-	case <-done:
-		return nil
-	case <-time.After(timeout):
-		return errors.New("stop api: a request did not end in time")
-	}
 }
 
 // Value returns the value of a path and its size to the caller in ctx, if that may read it.

@@ -3,6 +3,7 @@ package pause
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -15,6 +16,18 @@ func For(ctx context.Context, d time.Duration) bool {
 		return false
 	case <-t.C:
 		return true
+	}
+}
+
+// ForGroup waits at most d for a group, and reports whether it has finished. If not, a goroutine stays until it has.
+func ForGroup(group *sync.WaitGroup, d time.Duration) bool {
+	done := make(chan struct{})
+	go func() { group.Wait(); close(done) }()
+	select {
+	case <-done:
+		return true
+	case <-time.After(d):
+		return false
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"io"
 	"regexp"
 	"time"
+
+	"syncagent/internal/pause"
 )
 
 // For LoadCredential=NAME:SOCKET, systemd connects, sends nothing, and takes all bytes up to the end of the connection for the
@@ -64,11 +66,7 @@ func (l *Listeners) copyCredential(c *conn, name string) error {
 
 // finishCredentials waits for the credentials that are on their way: the end of the process would cut them off.
 func (l *Listeners) finishCredentials() {
-	done := make(chan struct{})
-	go func() { l.answering.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(credentialGrace):
+	if !pause.ForGroup(&l.answering, credentialGrace) {
 		l.options.Log.Warn("the agent stops while a caller does not read its credential")
 	}
 }
