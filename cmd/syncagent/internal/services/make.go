@@ -32,7 +32,7 @@ func Check(ctx context.Context, env *cli.Env) error {
 			}
 			s, _, err := h.accept(publishedDir(), h.groups, false)
 			if err == nil {
-				_, _, err = h.runnable(s, h.groups)
+				_, err = h.runnable(s, h.groups)
 			}
 			h.Refusal = ""
 			return h.refuse(err)
@@ -79,22 +79,23 @@ func (h *host) refuse(err error) error {
 }
 
 // runnable returns the services that a file has for these groups, or why one of them cannot run here. It leaves out those that clash.
-func (h *host) runnable(s *Signed, groups []string) (all []Definition, clashes []string, err error) {
-	all, err = s.For(h.Name, groups)
+func (h *host) runnable(s *Signed, groups []string) ([]Definition, error) {
+	all, err := s.For(h.Name, groups)
 	for _, d := range all {
 		if why := d.closed(); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
 		}
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return h.withoutClashes(all)
+	all, _, err = h.withoutClashes(all)
+	return all, err
 }
 
 // try changes the services to those that a verified file has for these groups. It is in force if they work.
 func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
-	all, _, err := h.runnable(s, groups)
+	all, err := h.runnable(s, groups)
 	if err != nil {
 		return err
 	}
