@@ -83,7 +83,7 @@ func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait tim
 		for _, relay := range relays {
 			all.Go(func() error {
 				if wanted := sr.wanted(); len(wanted) > 0 && ctx.Err() == nil {
-					near, _ := q.askNear(ctx, relay, wanted, wait) // an older agent, or one that is going away, knows nobody
+					near := q.askNear(ctx, relay, wanted, wait)
 					sr.note(relay, near, len(wanted))
 				}
 				if len(sr.wanted()) == 0 {
@@ -150,17 +150,17 @@ func (sr *search) endRound() (next []*session) {
 	return next
 }
 
-// askNear returns those of the members that another one is connected to.
-func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) ([]record.PublicKey, error) {
+// askNear returns those of the members that another one is connected to. An older agent, or one that is going away, knows nobody.
+func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) []record.PublicKey {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
-		return nil, err
+		return nil
 	}
 	near, err := codec.ParseKeys(answer)
 	q.meter.penalize(s, err)
-	return near, err
+	return near
 }
 
 func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
