@@ -3,6 +3,7 @@ package fsys
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -27,12 +28,8 @@ func Describe(err error) string {
 // AffectsAll reports whether every further operation would fail as well, so that the pass has to end. A full or read-only disk
 // does not count: a smaller file may fit, and another directory may be writable.
 func AffectsAll(err error) bool {
-	for _, no := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ESTALE} {
-		if errors.Is(err, no) {
-			return true
-		}
-	}
-	return false
+	general := []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ESTALE}
+	return slices.ContainsFunc(general, func(e error) bool { return errors.Is(err, e) })
 }
 
 // ErrBusy is returned by OpenLocked if another process has the lock.

@@ -245,11 +245,7 @@ func (t *Tree) RemoveEmptyDirs(dir string) error {
 // ClearDir removes one of the mirror's own directories with its content. It is no error if there is none.
 func (t *Tree) ClearDir(dir string) error {
 	t.CloseDirs()
-	for d := range t.unsynced {
-		if record.Covers(dir, d) {
-			delete(t.unsynced, d)
-		}
-	}
+	maps.DeleteFunc(t.unsynced, func(d string, _ bool) bool { return record.Covers(dir, d) })
 	if _, err := t.Root.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil // to remove it would be an error on a read-only disk
 	}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -414,12 +415,8 @@ var (
 
 // IsObstacle reports whether an error is one of the obstacles. It concerns one path, and may last until the tree is changed.
 func IsObstacle(err error) bool {
-	for _, reason := range []error{ErrSymlink, ErrFileInWay, ErrDirInWay, ErrNested, ErrChanged} {
-		if errors.Is(err, reason) {
-			return true
-		}
-	}
-	return false
+	obstacles := []error{ErrSymlink, ErrFileInWay, ErrDirInWay, ErrNested, ErrChanged}
+	return slices.ContainsFunc(obstacles, func(e error) bool { return errors.Is(err, e) })
 }
 
 // LinkTarget returns the target of a symbolic link that is not the mirror's; "" if there is none.
