@@ -12,20 +12,16 @@ import (
 // OnlyBelow is the access.Rights of a caller, by prefixes. Later replaces Read when the serial of the policy is above 1.
 type OnlyBelow struct{ Read, Write, Later []string }
 
-func covered(prefixes []string, path string) bool {
-	return record.AnyCovers(prefixes, path)
-}
-
 // MayRead implements access.Rights.
 func (o OnlyBelow) MayRead(p *acl.Policy, path string) bool {
 	if p.Serial() > 1 {
-		return covered(o.Later, path)
+		return record.AnyCovers(o.Later, path)
 	}
-	return covered(o.Read, path)
+	return record.AnyCovers(o.Read, path)
 }
 
 // MayWrite implements access.Rights.
-func (o OnlyBelow) MayWrite(_ *acl.Policy, path string) bool { return covered(o.Write, path) }
+func (o OnlyBelow) MayWrite(_ *acl.Policy, path string) bool { return record.AnyCovers(o.Write, path) }
 
 // ClientKey returns the same key for the same name.
 func ClientKey(name byte) ed25519.PrivateKey {
