@@ -21,7 +21,6 @@ const (
 	Known       = view.Known       // no reason: the agent can tell
 	NotReadable = view.NotReadable // the policy hides the path from this agent
 	NotArrived  = view.NotArrived  // the newest version, or another part of its write, is still being fetched
-	HistoryGone = view.HistoryGone // the agent no longer has what the path held at the time that was asked for
 )
 
 // Lookup is what a path holds on a host with all rights and every value whose write is known here. There are three answers: present,

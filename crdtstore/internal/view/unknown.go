@@ -8,7 +8,6 @@ const (
 	Known       Reason = iota // no reason: the agent can tell
 	NotReadable               // the policy hides the path from this agent
 	NotArrived                // the newest version, or another part of its write, is still being fetched
-	HistoryGone               // the agent no longer has what the path held at the time that was asked for
 )
 
 // String returns the reason as the end of a sentence about a path.
@@ -18,8 +17,6 @@ func (r Reason) String() string {
 		return "this host may not read it"
 	case NotArrived:
 		return "its newest version has not arrived on this host"
-	case HistoryGone:
-		return "this host no longer has its history"
 	}
 	return "it is known"
 }
