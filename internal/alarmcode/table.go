@@ -311,14 +311,15 @@ var (
 	})
 	MirrorUnchecked = define(Kind{
 		Code: "mirror-unchecked",
-		Means: "the new files of a mirror or template could not be shown to its check, which ran on the old ones: --wait fails, and " +
-			"waves do not count this host",
+		Means: "the new files of a mirror or template could not be shown to its check, which ran on the old ones: " +
+			"`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
 		Hint: "set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED",
 	})
 	Services = define(Kind{
-		Code:  "services",
-		Means: "this host does not run all services of its groups, or cannot verify them: --wait fails, and waves do not count this host",
-		Hint:  "fix what the message names; to give up a service that was made by hand: syncagent services remove NAME",
+		Code: "services",
+		Means: "this host does not run all services of its groups, or cannot verify them: `services apply --wait` fails, and " +
+			"the waves of the services file do not count this host",
+		Hint: "fix what the message names; to give up a service that was made by hand: syncagent services remove NAME",
 	})
 	MirrorGone = define(Kind{
 		Code: "mirror-gone", Urgency: filesNeeded,
