@@ -45,7 +45,7 @@ as requested, 8 some of many failed, 9 a value has not arrived on this host, 130
 	f.StringVar(&env.Server.Key, "key-file", "", "key `FILE` of the client certificate, or an identity key")
 	f.StringVar(&env.Server.CA, "ca", "", "CA certificates `FILE` to verify --server (default: those of the system)")
 	f.StringVarP(&env.Format, "output", "o", "", "output `FORMAT`: text or json")
-	f.BoolVarP(&env.Quiet, "quiet", "q", false, "print results and errors only")
+	f.BoolVarP(&env.Quiet, "quiet", "q", false, "print only results, warnings and errors")
 	f.BoolVarP(&env.Verbose, "verbose", "v", false, "print more details")
 	DurationVar(f, &env.Timeout, "timeout", "give up after `D` (default 30s for short requests, none for streams)")
 	root.SetFlagErrorFunc(flagFailure)
