@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/printable"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -165,12 +165,7 @@ func messageOf(a wave.Answer) *apiv1.WaveAnswer {
 // oneLine returns the start of a text as one line of printable characters.
 func oneLine(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return -1
-	}, strings.ToValidUTF8(text[:min(len(text), maxWaveText)], ""))
+	return printable.Only(strings.ToValidUTF8(text[:min(len(text), maxWaveText)], ""))
 }
 
 func waitingValues(change []mirror.Planned) (list []*apiv1.WaitingValue) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/internal/ioerr"
 	"syncagent/internal/safepath"
 	"syncagent/internal/writing"
 	"syncagent/sync/mirror"
@@ -49,13 +49,13 @@ func readFile(name string, most int64) (hostFile, error) {
 		return hostFile{}, fmt.Errorf("%s is no regular file", name)
 	}
 	if err != nil {
-		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
+		return hostFile{}, fmt.Errorf("read %s: %s", name, ioerr.Reason(err).Error())
 	}
 	defer f.Close() //nolint:errcheck // read only
 	before := stampOf(f.Real)
 	text, err := io.ReadAll(io.LimitReader(f, most+1))
 	if err != nil {
-		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
+		return hostFile{}, fmt.Errorf("read %s: %s", name, ioerr.Reason(err).Error())
 	}
 	if int64(len(text)) > most {
 		return hostFile{}, fmt.Errorf("%s has more than %d bytes", name, most)
@@ -74,14 +74,6 @@ func whyForeign(f safepath.File) error {
 			"put it where only root or the user who renders it can write", f.Real, f.Exposed)
 	}
 	return nil
-}
-
-// reason returns an error of the file system without the name of the file.
-func reason(err error) string {
-	if at, ok := errors.AsType[*fs.PathError](err); ok {
-		return at.Err.Error()
-	}
-	return err.Error()
 }
 
 // getenv returns an environment variable; false if it is not set.
@@ -204,7 +196,7 @@ type stamp struct {
 func stampOf(file string) stamp {
 	info, err := os.Stat(file)
 	if err != nil {
-		return stamp{fault: reason(err)}
+		return stamp{fault: ioerr.Reason(err).Error()}
 	}
 	return stamp{size: info.Size(), modified: info.ModTime(), mode: uint16(info.Mode().Perm())}
 }
