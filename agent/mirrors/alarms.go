@@ -45,6 +45,9 @@ func (t alarmTexts) addState(name string, state mirror.State, why, because strin
 		t.add(alarmcode.MirrorStalled, name, why)
 		return
 	}
+	if because == cause.Turn { // while backends come and go, the mirror may never be ok
+		return
+	}
 	if state == mirror.StateSyncing {
 		because = before[causesKey][name]
 	}

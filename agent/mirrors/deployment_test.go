@@ -2,11 +2,16 @@ package mirrors
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/rollout"
+	"syncagent/internal/progress"
 	"syncagent/internal/testslow"
 )
 
@@ -115,7 +120,7 @@ func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withHosts(t, func(w *world) {
-				d := deployment{world: w, every: 14 * time.Second}
+				d := deployment{world: w, every: 14 * time.Second, deletes: name == "site"}
 				d.start("10s")
 				d.replace(2, 4)
 				fault(w)
@@ -131,6 +136,11 @@ func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
 				d.replace(5, 4)
 				d.wantEverywhere("site=better")
 				d.wantEverywhere("wrong=right")
+				for _, h := range w.started() {
+					if alarms := h.running().o.Alarms.List(); len(alarms) > 0 {
+						w.t.Errorf("after the repair, %s has %v", h.name, alarms)
+					}
+				}
 			}, balancers[0], balancers[1], balancers[3])
 		})
 	}
@@ -168,12 +178,24 @@ func TestG14_DeploymentPassesAValueThatNeverRests(t *testing.T) {
 	}, balancers[0], balancers[3])
 }
 
+func TestG14_DeploymentPassesHostsWithDifferentTemplates(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		for _, h := range w.hosts {
+			h.edit = "{{/* " + h.name + " */}}"
+		}
+		d := deployment{world: w, every: 10 * time.Second}
+		d.start("10s")
+		d.replace(10, 5)
+	}, balancers[0])
+}
+
 func TestG14_DeploymentPassesALongProbe(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 25 * time.Second}
 		d.start("30s")
-		d.replace(10, 4)
+		d.replace(6, 3)
 	}, balancers[0])
 }
 
@@ -234,4 +256,99 @@ func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
 		}
 		w.wantBadOn(1)
 	}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+}
+
+func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, every: 8 * time.Second}
+		d.start("10s")
+		for _, logo := range []string{"new", "bad"} {
+			d.replace(2, 4)
+			w.beginRollout(logo)
+			d.replace(6, 5)
+			snap, err := w.store.Snapshot()
+			w.must(err)
+			staged := progress.PathVersion{Path: rollout.FilePath("/app", "logo")}
+			staged.Version, _, err = snap.Shown(staged.Path)
+			snap.Close()
+			w.must(err)
+			for _, h := range w.started() {
+				p, _ := h.follow(w.t.Context(), h.key, []progress.PathVersion{staged}, progress.StageTriggered)
+				if good := logo != "bad"; (p.Of[0].Stage == progress.StageTriggered) != good || (p.Fault == "") != good {
+					w.t.Errorf("logo %s: %+v on %s", logo, p, h)
+				}
+			}
+			w.endRollout(logo != "bad")
+		}
+		w.wantLoaded("bad", 2) // beside new backends, and alone
+		d.pass(simSettle)
+		w.wantCurrent(w.started()...)
+	}, balancers[0], balancers[3])
+}
+
+func TestConfirmationOutlastsTheBackendsThatComeDuringAProbe(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, every: 2 * time.Second}
+		d.start("10s")
+		w.write(map[string]string{"site": "bad"})
+		d.pass(simSettle)
+		w.register("extra", "up")
+		d.pass(4 * time.Second)
+		first := w.hosts[0]
+		_, err := first.running().current().list[0].do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
+		w.must(err)
+		d.replace(1, 1)
+		d.pass(simSettle / 2)
+		if !strings.Contains(first.state(), "site=bad") {
+			w.t.Error(first)
+		}
+	}, balancers[0])
+}
+
+func TestG14_BackendThatRestartsRetriesNoRefusedChange(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w}
+		d.start("10s")
+		w.write(map[string]string{"site": "bad"})
+		d.pass(simSettle / 2)
+		for i := range deployed {
+			w.register(fmt.Sprint("web", i), "")
+			d.pass(5 * time.Second)
+			w.register(fmt.Sprint("web", i), "up")
+		}
+		d.pass(simSettle)
+		w.wantLoaded("bad", 1)
+	}, balancers[0], balancers[3])
+}
+
+func TestG14_DeploymentRetriesNoRefusedEdit(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, every: 8 * time.Second}
+		d.start("10s")
+		d.replace(2, 4)
+		h := w.hosts[1]
+		w.must(os.WriteFile(filepath.Join(h.top, "template"), []byte(`{{range ls "/app"}}{{.Value}} {{end}}bad`), 0o600))
+		d.replace(12, 5)
+		if ran := h.saw("ran"); strings.Count(fmt.Sprint(ran), "bad") != 1 {
+			w.t.Errorf("it saw %q", ran)
+		}
+	}, balancers[0])
+}
+
+func TestG14_ExpiryCutsNoHoldShort(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w}
+		d.start("30s")
+		d.abandon("web0")
+		w.write(map[string]string{"site": "better"})
+		d.pass(28 * time.Second)
+		w.wantRunOn(1, "better")
+		d.pass(8 * time.Second)
+		w.wantRunOn(3, "better")
+	}, hostKind{template: true, check: true, rollback: true}, hostKind{template: true, rollback: true, service: true})
 }

@@ -133,6 +133,9 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
 		s.Fault = outOfDate
 	}
+	if s.Missing && !behind {
+		s = one.WithRefusalOf(path, used, outOfDate, s)
+	}
 	s = one.WithAside(path, s)
 	s.Version, s.FaultOf = used, record.Version{}
 	return s, mirrored

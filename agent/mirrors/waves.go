@@ -389,13 +389,16 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
 	g.turn.Members(members)
-	var passed []string // by the host that has got furthest
+	var passed []mirror.Planned // by the host that has got furthest
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer {
 		answers := map[wave.ID]wave.Answer{}
 		for id, r := range g.askAll(ctx, ids, hosts, awaited) {
 			answers[id] = r.Answer
-			if g.divisible && len(r.passed) > len(passed) {
-				passed = r.passed
+			if !g.divisible || len(r.passed) <= len(passed) {
+				continue
+			}
+			if part := passedWrites(awaited, skips, r.passed); len(part) > len(passed) {
+				passed = part
 			}
 		}
 		return answers
@@ -409,7 +412,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
-		d.passed = passedWrites(awaited, skips, passed)
+		d.passed = passed
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take || d.Held {

@@ -79,7 +79,7 @@ func (g *gateState) refusedSameText(path string, f *fileState) bool {
 // finding is what one mirror has made of one path of the change.
 type finding struct {
 	outcome outcome
-	verdict progress.Verdict // with healthy and refused
+	verdict progress.Verdict // with healthy and refused, and with untested if the version is in place
 }
 
 // isFinished reports whether nobody has to wait for this mirror any more.
@@ -104,6 +104,7 @@ type evidence struct {
 	inquiry
 	seen    map[outcome]bool
 	proves  map[string]bool // paths that a mirror tries, or has passed, with the tests of the asking one
+	ran     map[string]bool // paths that a mirror has passed, with any tests: if they prove nothing, the asking host is next
 	open    map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
 	refusal wave.Answer
 	refuser *state
@@ -116,7 +117,7 @@ type evidence struct {
 
 // summarize returns the answer of this host, and the mirror that refused the change, if one did.
 func (q inquiry) summarize(mirrors []state) (reply, *state) {
-	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}, open: map[string]bool{}}
+	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}, ran: map[string]bool{}, open: map[string]bool{}}
 	for i := range mirrors {
 		e.add(&mirrors[i])
 	}
@@ -146,7 +147,7 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 // passed returns reply.passed.
 func (e *evidence) passed() (paths []string) {
 	for _, p := range e.change {
-		if e.proves[p.Path] && !e.open[p.Path] {
+		if e.ran[p.Path] && !e.open[p.Path] {
 			paths = append(paths, p.Path)
 		}
 	}
@@ -156,7 +157,7 @@ func (e *evidence) passed() (paths []string) {
 // add adds one mirror.
 func (e *evidence) add(m *state) {
 	g, found := m.gate, e.findings(m)
-	oldest := e.oldestRefusal(g, found)
+	oldest := e.oldestRefusal(m, found)
 	if oldest >= 0 {
 		p, f := e.change[oldest], &m.files[oldest]
 		if !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
@@ -167,6 +168,9 @@ func (e *evidence) add(m *state) {
 		e.seen[f.outcome] = true
 		if path := e.change[i].Path; !m.files[i].Unchecked && e.counts(path, f, m) {
 			e.proves[path] = true
+		}
+		if f.verdict.Result.Ended() {
+			e.ran[e.change[i].Path] = true
 		}
 		if !f.isFinished(g, e.now) {
 			e.open[e.change[i].Path] = true
@@ -248,7 +252,9 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 		return finding{refused, f.Verdict}
 	case there && succeeded && f.Verdict.InTurn:
 		return finding{healthy, f.Verdict}
-	case there && succeeded, !letThrough && (there || stuck):
+	case there && succeeded:
+		return finding{untested, f.Verdict}
+	case !letThrough && (there || stuck):
 		return finding{outcome: untested}
 	case !letThrough:
 		return finding{outcome: behind}
@@ -262,12 +268,13 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 
 // oldestRefusal returns the index of the oldest version that is refused; -1 if there is none. While the mirror has yet to finish with a
 // later write, which may be the repair, it changes the refusals to trying. A value with a TTL is none, unless its path was in the try.
-func (q inquiry) oldestRefusal(g *gateState, found []finding) int {
+func (q inquiry) oldestRefusal(m *state, found []finding) int {
 	oldest := -1
 	var unfinished record.HLC
 	for i, p := range q.change {
+		hasTTL := q.expiring[p.Path] || m.files[i].Aside
 		switch o := found[i].outcome; {
-		case o != refused && q.expiring[p.Path] && g.Tried[p.Path] == "":
+		case o != refused && hasTTL && m.gate.Tried[p.Path] == "":
 		case o == behind, o == queued, o == trying:
 			unfinished = max(unfinished, p.Version.HLC)
 		case o == refused && oldest < 0 && unfinished > p.Version.HLC:

@@ -2,6 +2,9 @@
 // the advice for each. Services send these words to their agent, so they are stable; an unknown one gets the alarm's general advice.
 package cause
 
+// Turn is the cause of a mirror that syncs only because a change waits for its turn. Nothing has failed, and nothing is stopped.
+const Turn = "turn"
+
 // Of a mirror that is held.
 const (
 	Removals = "removals" // too many files would go at once

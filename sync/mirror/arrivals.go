@@ -32,30 +32,26 @@ func (in *arrivals) take() map[string]Change {
 
 // onlyExpiring reports whether changes have come, and all of them are about values with a TTL.
 func (in *arrivals) onlyExpiring() bool {
-	if in.box == nil {
-		return false
-	}
-	waits, mayRepair := in.overtake(false)
-	return waits && !mayRepair
+	return in.box != nil && in.box.Has(func(string, Change) bool { return true }) && !in.hasLasting()
 }
 
 // changing notes that files move although no change was taken.
 func (in *arrivals) changing() { in.box.Changing() }
 
-// overtake implements check.Probe.Overtaken. With gaveWay, only what takes a value away counts, unless that value may stay. After a
+// overtake implements check.Probe.Overtaken. Entries of a list never count, and with gaveWay only what takes a value away does. After a
 // crash the trial is finished before the source is watched.
 func (in *arrivals) overtake(gaveWay bool) (waits, mayRepair bool) {
 	if in.box == nil {
 		return !in.once, !in.once && in.sourceHasMoved()
 	}
-	waits = in.box.Has(func(path string, c Change) bool {
+	waits = in.urgent.Load() && in.box.Has(func(path string, c Change) bool {
 		return in.filter.Takes(in.o.relative(path)) && (!gaveWay || in.takesAway(c))
 	})
-	if gaveWay {
-		return waits && in.urgent.Load(), false
-	}
-	return waits, waits && (in.lasting.Load() || in.box.Has(in.deletesLasting))
+	return waits, waits && !gaveWay && in.hasLasting()
 }
+
+// hasLasting reports whether a value without a TTL has changed.
+func (in *arrivals) hasLasting() bool { return in.lasting.Load() || in.box.Has(in.deletesLasting) }
 
 // deletesLasting reports whether a change deletes anything else than a value with a TTL.
 func (in *arrivals) deletesLasting(path string, c Change) bool {

@@ -117,7 +117,11 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	}
 	if rb.probes(trial) {
 		rb.beforeProbe()
-		r := rb.prober.probe(ctx, paths, (*check.Probe).Holds)
+		judge := (*check.Probe).Holds
+		if rb.stepper.IsInterim() {
+			judge = (*check.Probe).HoldsBriefly
+		}
+		r := rb.prober.probe(ctx, paths, judge)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

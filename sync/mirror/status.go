@@ -160,6 +160,10 @@ func (s *session) report() {
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
+	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
+	if onlyWaits && !s.stepper.IsStopped() {
+		mainCause = cmp.Or(mainCause, cause.Turn)
+	}
 	files, notes := s.j.FileCount(), s.notes()
 	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"syscall"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 )
@@ -62,18 +63,27 @@ func (m *Mirror) Verdicts() (last progress.Verdict, unsettled []progress.Verdict
 	return last, slices.Clone(now.Unsettled)
 }
 
-// WithVerdictOn returns the progress of a composed file for a value that it has, or has dropped. If that has passed in its turn, it needs
-// no verdict on later texts, unless the file in place is refused or was made by another template.
+// WithVerdictOn returns the progress of a composed file for a value that it has, or has dropped. If that has passed, it waits for no
+// trial of a later text, and keeps its proof unless the file in place is refused or was made by another template.
 func (m *Mirror) WithVerdictOn(path string, p Progress) Progress {
 	j := m.opened()
 	if j == nil || p.Verdict.Result == progress.ResultRefused {
 		return p
 	}
 	own := j.VerdictOnValue(m.o.File, p.Version, path)
-	proves := own.Result == progress.ResultPassed && own.InTurn
-	edited := p.Verdict.Result.Ended() && p.Verdict.Template != own.Template
+	proves := own.Result == progress.ResultPassed && (own.InTurn || p.Trial)
+	edited := p.Verdict.InTurn && p.Verdict.Template != own.Template
 	if proves && !edited {
 		p.Verdict, p.Trial = own, false
+	}
+	return p
+}
+
+// WithRefusalOf returns the progress of a composed file for a version of a value that it lacks. If that was refused, it stays so in
+// every text with other backends. Why is the fault to report.
+func (m *Mirror) WithRefusalOf(path string, v record.Version, why string, p Progress) Progress {
+	if r, refused := m.gate.RefusalOf(path, v); refused && p.Fault == "" {
+		p.Fault, p.Kind, p.Next = why, progress.FaultLocal, verdictOnAbsent(r.Verdict(), p.Unchecked)
 	}
 	return p
 }

@@ -78,7 +78,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	s.superseded.update(s.goodText(), s.latest(), s.latest()) // a text may have passed since the last rendering
 	_, err = s.store.View(limited, func(now Reader) error {
 		now, next.read = s.noting(now)
-		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, s.superseded.usable()})
+		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, s.superseded.usable(s.latest())})
 		return ctx.Err()
 	})
 	if err != nil {

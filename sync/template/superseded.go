@@ -37,7 +37,7 @@ func openSuperseded(memory string) *superseded {
 
 // update keeps the values of a good text that a rendering lacks, and forgets all others. Before is the rendering before that one.
 func (all *superseded) update(good mirror.GoodText, before, now *rendering) {
-	if good.MadeOf == "" {
+	if good.MadeOf == "" || now.err != nil { // what a failed rendering has not read need not be gone
 		return
 	}
 	versions := good.Values().Shown()
@@ -65,13 +65,19 @@ func (all *superseded) offer(r *rendering) {
 	all.offered = r.read
 }
 
-// usable returns the values that may go into a text, by path. One with a TTL may only if its expiry is known.
-func (all *superseded) usable() map[string]Value {
+// usable returns the values that may go into a text, by path. A secret with a TTL may only until its known expiry. Other values
+// may until the mirror has planned without them: so those of the last rendering count, which may have expired a moment ago.
+func (all *superseded) usable(last *rendering) map[string]Value {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	values := make(map[string]Value, len(all.values))
+	for path, v := range last.read {
+		if mayStay(v) {
+			values[path] = v
+		}
+	}
 	for path, v := range all.values {
-		if !v.Expires || v.until.After(time.Now()) {
+		if !v.Expires || mayStay(v.Value) || v.until.After(time.Now()) {
 			values[path] = v.Value
 		}
 	}

@@ -20,6 +20,8 @@ import (
 const (
 	// DefaultHold is the hold of a mirror that sets none.
 	DefaultHold = 10 * time.Second
+	// briefHold gives a service the time to load its files.
+	briefHold = 3 * time.Second
 	// patience is how long a later change waits for a probe, unless it may repair one that fails.
 	// It is above DefaultHold, so only a long hold is cut short.
 	patience = 15 * time.Second
@@ -41,6 +43,11 @@ type Probe struct {
 
 // Holds runs the probe until it has succeeded for all of the hold, or has failed. It returns the last run.
 func (p *Probe) Holds(ctx context.Context) trigger.Result { return p.succeedsFor(ctx, p.Hold) }
+
+// HoldsBriefly is Holds for briefHold at most.
+func (p *Probe) HoldsBriefly(ctx context.Context) trigger.Result {
+	return p.succeedsFor(ctx, min(p.Hold, briefHold))
+}
 
 // Answers runs the probe until it succeeds once, or has failed.
 func (p *Probe) Answers(ctx context.Context) trigger.Result { return p.succeedsFor(ctx, 0) }

@@ -47,7 +47,9 @@ func (all *changes) moveValues(file string, values []string) {
 func (j *Journal) VerdictOnValue(file string, v record.Version, path string) (unknown progress.Verdict) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.state.base[file].Version != v {
+	c := j.state.changes.of[file]
+	namesValues := c != nil && len(c.Paths) > 1 // a change of an earlier release does not
+	if j.state.base[file].Version != v || (!namesValues && j.state.changes.of[path] == nil) {
 		return unknown
 	}
 	return j.state.verdictOf(path)

@@ -345,7 +345,7 @@ func (s *Stepper) tryApart(values []difference) error {
 
 // advanceAside tries the values that are set aside, if it is their turn. It reports whether it has changed anything.
 func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duties step) (more bool, err error) {
-	if all.released && !s.IsStopped() { // what came later is the next change
+	if all.released.Take && !s.IsStopped() { // what came later is the next change
 		return false, nil
 	}
 	values, retry := s.nextAside(all.aside)
@@ -353,11 +353,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	if len(ahead) > 0 {
 		values = ahead
 	}
-	files := make(map[string]Planned, len(values))
-	for _, d := range values {
-		files[d.Path] = d.Planned
-	}
-	turn, _ := s.o.Gate.Aside.ask(files, false, Turn{Take: retry || len(ahead) > 0 || !s.o.Waves})
+	turn, _ := s.o.Gate.Aside.ask(setOf(values), false, Turn{Take: retry || len(ahead) > 0 || !s.o.Waves})
 	switch {
 	case len(values) == 0:
 		return false, nil

@@ -104,7 +104,8 @@ func (v Values) differ(now Values) map[string]record.Version {
 // onTop are the values of a last good text, with those steps to the present ones that wait for nobody.
 type onTop struct {
 	values  Values
-	expired bool         // there was such a step, for a value that has expired
+	expired bool         // there was such a step, for a value that has expired or was renewed
+	rollout []difference // those of a rollout
 	moved   bool         // there was another one
 	back    bool         // one of them undoes a rollout, and does not lead to the present value
 	rest    []difference // the steps that wait
@@ -160,7 +161,11 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	before := s.beforeRollouts(func(path string) Cause { return causes[path] })
 	top = onTop{values: maps.Clone(had), back: len(before) > 0, heirs: Values{}}
 	for path, was := range differs {
-		why, next := causes[path], now[path]
+		next := now[path]
+		why := s.rollout.cause(causes[path], Planned{path, next, was})
+		if why == Rollout {
+			top.rollout = append(top.rollout, difference{Planned: Planned{path, next, was}})
+		}
 		earlier, undone := before[path]
 		waits := undone || partOf(why, was, next) == partChange
 		switch {
@@ -172,7 +177,8 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 			top.values[path] = record.Version{}
 		}
 		if top.values[path] != was {
-			top.expired, top.moved = top.expired || why == Expired, top.moved || why != Expired
+			byTTL := why == Expired || why == Renewed
+			top.expired, top.moved = top.expired || byTTL, top.moved || !byTTL
 		}
 		if waits {
 			l := lifetimes[path]
@@ -237,6 +243,7 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	top, err := s.onTopOfFile(ctx, &all.change[0])
 	i := all.change[0]
 	all.top, all.moves = top.values, all.moves || top.moved
+	all.expired, all.rollout = top.expired, top.rollout
 	if len(top.rest) > 0 { // else the text has changed for another reason, such as a file that the template reads
 		all.differences = top.rest
 	}

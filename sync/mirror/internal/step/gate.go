@@ -58,7 +58,8 @@ type Gate struct {
 	final   bool               // an operator has confirmed it
 	asked   map[string]Planned // see Unproven
 	aside   map[string]Aside   // see SetAside
-	turns   released           // see Release
+	refused refusedValues      // see RefusalOf
+	turns   valueSet           // see Release
 	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
@@ -155,7 +156,7 @@ func (g *Gate) Release(values map[string]Planned) {
 	}
 }
 
-func (g *Gate) releasedValues() released {
+func (g *Gate) releasedValues() valueSet {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.turns
@@ -208,7 +209,7 @@ func (g *Gate) endTurn(partial bool) {
 func (g *Gate) clear() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.asked, g.turns = nil, nil
+	g.asked, g.turns, g.refused = nil, nil, refusedValues{}
 	g.set(Pending{})
 }
 

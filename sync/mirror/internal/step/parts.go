@@ -36,7 +36,9 @@ func partOf(why Cause, had, next record.Version) part {
 type parts struct {
 	change, exempt, duties []plan.Item
 	differences            []difference // of change
-	moves                  bool         // exempt or duties change a value, other than by its expiry
+	moves                  bool         // exempt or duties change a value, other than by its expiry or a renewal
+	expired                bool         // they do by one of these
+	rollout                []difference // the values of a rollout in exempt or lastGood
 	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
 	// duties, except for a composed file.
 	lastGood []plan.Item
@@ -48,7 +50,7 @@ type parts struct {
 	asideItems []plan.Item
 	inherited  journal.Refusal // of values that have become the change; zero: none
 	top        Values          // of a composed file: its last good values, with the steps that wait for nobody
-	released   bool            // the change has had its turn, see released.go
+	released   Turn            // that the change has had before this plan, see released.go
 	text       plan.Desired    // of a composed file: the change without what is set aside
 }
 
@@ -61,7 +63,7 @@ func (all *parts) accepted() bool {
 func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
 	if composed { // its text may be one that no command has seen
-		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
+		return step{items: duties.items, values: all.top, expiries: !all.moves}, step{forced: true, items: all.duties}
 	}
 	if len(all.exempt) == 0 {
 		return step{}, duties
@@ -75,7 +77,12 @@ func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
 	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
 	for _, i := range items {
-		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
+		why := s.rollout.cause(s.causes[i.Path], s.planned(i))
+		if why == Rollout {
+			all.rollout = append(all.rollout, difference{Planned: s.planned(i)})
+		}
+		all.expired = all.expired || why == Expired
+		in := partOf(why, i.Base.Version, nextVersion(i))
 		if _, stopped := before[s.absolute(i.Path)]; stopped {
 			in = partChange
 		}
@@ -84,7 +91,7 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 		switch {
 		case repairs, in == partDuty:
 			all.duties = append(all.duties, i)
-			all.moves = all.moves || in == partDuty && s.causes[i.Path] != Expired
+			all.moves = all.moves || in == partDuty && why != Expired
 		case in == partExempt, s.confirmed[i.Path]:
 			all.exempt, all.moves = append(all.exempt, i), true
 		default:

@@ -16,17 +16,25 @@ import (
 // turnTakes is how long a change needs to get its turn if no other host is in the way.
 const turnTakes = 3 * time.Second
 
-// released are values that have had their turn, by the source's paths. Nobody changes the map.
-type released map[string]Planned
+// valueSet has steps of values, by the source's paths. Nobody changes the map.
+type valueSet map[string]Planned
+
+func setOf(some []difference) valueSet {
+	set := make(valueSet, len(some))
+	for _, d := range some {
+		set[d.Path] = d.Planned
+	}
+	return set
+}
 
 // has reports whether a step is among them. A removal has no version, so it is known by the one that it removes.
-func (r released) has(p Planned) bool {
+func (r valueSet) has(p Planned) bool {
 	had, ok := r[p.Path]
 	return ok && had.Version == p.Version && (!p.Version.IsZero() || had.Had == p.Had)
 }
 
-// divide returns the differences that may go live now, and those that came later. It splits no write.
-func (r released) divide(change []difference) (ahead, later []difference) {
+// divide returns the differences that may go live if the set has had its turn, and those that came later. It splits no write.
+func (r valueSet) divide(change []difference) (ahead, later []difference) {
 	if !slices.ContainsFunc(change, func(d difference) bool { return r.has(d.Planned) }) {
 		return nil, change
 	}
@@ -48,7 +56,7 @@ func (r released) divide(change []difference) (ahead, later []difference) {
 }
 
 // coverNewPaths reports whether all values have had their turn that a text reads and the last good one does not.
-func (r released) coverNewPaths(good, next Values) bool {
+func (r valueSet) coverNewPaths(good, next Values) bool {
 	for path, v := range next.Shown() {
 		if _, read := good.Get(path); !read && r[path].Version != v {
 			return false
@@ -57,12 +65,15 @@ func (r released) coverNewPaths(good, next Values) bool {
 	return true
 }
 
-// takeReleased reduces the change to the values that have had their turn, if there are any.
+// takeReleased reduces the change to the values that have had their turn or were confirmed, if there are any.
 func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
 	if len(s.unwritten) > 0 { // these wait for another turn
 		return nil
 	}
-	turns := s.o.Gate.releasedValues()
+	turns, confirmed := s.o.Gate.releasedValues(), s.o.Gate.Pending().Decision.Confirmed
+	if confirmed {
+		turns = setOf(s.asked)
+	}
 	ahead, later := turns.divide(all.differences)
 	if len(ahead) == 0 || s.staysWhole(all) {
 		return nil
@@ -77,17 +88,17 @@ func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
 		}
 	}
 	madeOf := cmp.Or(part.text.MadeOf, s.desired(s.o.File).MadeOf)
-	if turns.coverNewPaths(all.top, ParseValues(madeOf)) {
+	sameEdit := setOf(ahead)[edition] == turns[edition]
+	if (confirmed && sameEdit) || (!confirmed && turns.coverNewPaths(all.top, ParseValues(madeOf))) {
 		*all = part
-		all.released = true
+		all.released = Turn{Take: true, Confirmed: confirmed}
 	}
 	return nil
 }
 
 // staysWhole reports whether the change is forced or held as a whole.
 func (s *Stepper) staysWhole(all *parts) bool {
-	forced := all.accepted() || s.o.Gate.Pending().Decision.Confirmed
-	return forced || s.now.FillHeld != "" || s.hidesPartOfChange()
+	return all.accepted() || s.now.FillHeld != "" || s.hidesPartOfChange()
 }
 
 // noteProbe notes the end of a step with a probe. Of several refusals in a row only the first counts, or they could keep expiries waiting.

@@ -30,10 +30,7 @@ func TestG14_WhatGoesLiveWithoutLaterWrites(t *testing.T) {
 		"the template was edited":  {all{leased("a", 1)}, all{leased("a", 1), lasting(edition, 2), leased("b", 3)}, "a" + edition},
 		"nothing has had its turn": {nil, all{lasting(edition, 2)}, ""},
 	} {
-		turns, got := released{}, ""
-		for _, d := range c.released {
-			turns[d.Path] = d.Planned
-		}
+		turns, got := setOf(c.released), ""
 		ahead, later := turns.divide(c.change)
 		for _, d := range ahead {
 			got += d.Path

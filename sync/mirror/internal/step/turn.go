@@ -70,9 +70,12 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	switch {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
-	case !s.o.Waves, s.fills, all.released, s.o.Journal.Summary().Refused.Change == digest:
+	case all.released.Take:
+		t = all.released
+	case !s.o.Waves, s.fills, s.o.Journal.Summary().Refused.Change == digest:
 		t = Turn{Take: true}
 	}
+	s.asked = all.differences
 	t, s.now.Pending = s.o.Gate.ask(files, refused, t)
 	return t
 }
