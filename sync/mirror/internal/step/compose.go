@@ -227,11 +227,16 @@ func (s *Stepper) onTopOfFile(ctx context.Context, i *plan.Item) (onTop, error) 
 	if err != nil || !ok || f.Version != i.Base.Version {
 		return top, err
 	}
-	i.Base.MadeOf = f.MadeOf
-	if err := s.o.Journal.Append(journal.Record{Base: []journal.File{journal.NewFile(i.Path, "", i.Base)}}); err != nil {
+	if err := s.learnValues(i, f.MadeOf); err != nil {
 		return top, err
 	}
 	return s.onTopOf(ctx, values)
+}
+
+// learnValues records that other values give the text of a file.
+func (s *Stepper) learnValues(i *plan.Item, madeOf string) error {
+	i.Base.MadeOf = madeOf
+	return s.o.Journal.Append(journal.Record{Base: []journal.File{journal.NewFile(i.Path, "", i.Base)}})
 }
 
 // divideComposed finds the step on top of the last good state for a composed file whose change may not go live. Commands can refuse
@@ -261,6 +266,8 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 		if top.back {
 			all.back = step{items: all.lastGood}
 		}
+	case len(top.rollout) > 0 && !top.back: // such as its last write, which must not count as a part of the change
+		err = s.learnValues(&all.change[0], f.MadeOf)
 	}
 	return err
 }
