@@ -27,16 +27,14 @@ func TestCopiedHostStaysAlone(t *testing.T) {
 	o.PeersFile = file
 	b = start(t, "b", b.fakeReplica, o)
 	eventually(t, func() bool { return connectedPeers(b) == 1 }, "b is back")
-	var known []byte
 	eventually(t, func() bool {
-		known, _ = os.ReadFile(file)
 		book, err := addrbook.Open(file)
 		_, hasA := book.Get(a.self.PeerID())
 		_, hasB := book.Get(b.self.PeerID())
 		return err == nil && hasA && hasB
 	}, "it has saved the addresses")
 	o.PeersFile = file + ".copy"
-	if err := os.WriteFile(o.PeersFile, known, 0o600); err != nil {
+	if err := os.WriteFile(o.PeersFile, must(os.ReadFile(file)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var alarm atomic.Value
