@@ -39,9 +39,12 @@ var base = os.Getenv("HOSTS_BASE")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if base != "" { // runApart has started this process, and has found nothing missing
+		os.Exit(m.Run())
+	}
 	if reason := missing(); reason != "" {
 		fmt.Println("no host was started, and no example typed:", reason)
-	} else if base == "" {
+	} else {
 		if err := runApart(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
