@@ -61,6 +61,7 @@ hosts: deb ## the package on real Debian hosts, where the examples of the docume
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
 	$(GO) vet -tags browser ./...
+	$(GO) vet -tags faults ./crdtstore ./test/e2e
 	$(GO) vet -tags client ./cmd/syncagent/internal/commands
 	$(GO) -C test/bench/stack vet ./...
 	$(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners

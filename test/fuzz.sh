@@ -42,7 +42,7 @@ pattern='^func \(Fuzz[A-Za-z0-9_]*\)(.*'
 packages=$(grep -rl --include='*_test.go' "$pattern" "$@" | xargs -r -n 1 dirname | sed 's/^\.\///' | sort -u)
 for dir in $packages; do
 	mkdir -p "$scratch/$dir"
-	go test -c "${guide[@]}" -o "$scratch/$dir/fuzz.test" "./$dir" # once for all targets of the package
+	go test -c -vet=off -ldflags=-w "${guide[@]}" -o "$scratch/$dir/fuzz.test" "./$dir" # once for all targets of the package
 	for name in $(sed -n "s/$pattern/\1/p" "$dir"/*_test.go | sort); do
 		while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n; done
 		fuzz "$dir" "$name" &

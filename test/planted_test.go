@@ -117,7 +117,7 @@ func overlay(t *testing.T, sources map[string]string) string {
 func build(t *testing.T, bin, dir string) (binary string) {
 	t.Helper()
 	binary = filepath.Join(bin, strings.ReplaceAll(dir, "/", "-")+".test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-tags", "faults", "-o", binary, "../"+dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags", "faults", "-o", binary, "../"+dir).CombinedOutput(); err != nil {
 		t.Fatalf("build the tests of %s: %v\n%s", dir, err, out)
 	}
 	return binary
