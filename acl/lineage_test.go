@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testslow"
 )
 
 // child returns the next text after parent, made on an agent. It merges the forks in merged.
@@ -29,6 +31,7 @@ func kept(texts []*Signed) []*Signed {
 
 // Three agents change the policy, meet and merge at random, and keep only what Keeper says. The model remembers all ancestors.
 func TestForksAreFoundWithoutTheTextsBetween(t *testing.T) {
+	testslow.Mark(t)
 	for seed := range uint64(4) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		first := signed(t, 1, "")

@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 const damagedValue = "(damaged)"
@@ -197,6 +198,7 @@ func sortedRows(kv *memKV) (rows []memRow) {
 
 // TestG1_RebuildCostsOnlyWhatIsDamaged takes neighbouring rows away, as a block of a table holds them, and damages one of them.
 func TestG1_RebuildCostsOnlyWhatIsDamaged(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	_, late, peer, want := lived(n)

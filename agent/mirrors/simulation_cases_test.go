@@ -188,6 +188,7 @@ func TestNewHostFillsWithWhatMostHostsRun(t *testing.T) {
 }
 
 func TestNewHostHoldsIfTheStoppedChangeIsTooLargeToName(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.boot(w.hosts[0])
 		w.boot(w.hosts[1])

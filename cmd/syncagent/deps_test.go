@@ -4,10 +4,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testslow"
 )
 
 // Each call of the command line initialises every package that is linked, so those that nothing here needs stay out.
 func TestCommandLinksNoUnusedTransports(t *testing.T) {
+	testslow.Mark(t)
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)

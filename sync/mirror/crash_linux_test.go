@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
@@ -284,6 +285,7 @@ func (d *crashDisk) leftovers(dir string) (left []string) {
 }
 
 func TestG8_G9_CrashAtEveryOperation(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for _, c := range crashCases {
 		t.Run(c.name, func(t *testing.T) {

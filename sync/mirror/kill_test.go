@@ -20,6 +20,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -162,6 +163,7 @@ func readStep(top string) (int, error) {
 // A mirror that is killed anywhere leaves whole files, and the next one puts everything right: the tree equals the
 // source, nothing is left over, and the trigger has seen the last state.
 func TestG8_G9_KilledAnywhere(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for kind, kills := range map[string]int{"plain": 12, "guarded": 8, "swapping": 8} {
 		t.Run(kind, func(t *testing.T) {

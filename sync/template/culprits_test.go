@@ -11,6 +11,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )
 
@@ -32,6 +33,7 @@ func (s countingStore) List(prefix string, texts bool, fn func(Value) error) err
 }
 
 func TestManySuspectsTakeFewRenderings(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	const many, few = 60, 20
 	r := newRestarted(t, false)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )
 
@@ -36,6 +37,7 @@ func (s narrowStore) List(prefix string, texts bool, fn func(Value) error) error
 }
 
 func TestCulpritsWithADeniedReadTakeTurnsUntilTheRightIsBack(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for name, reads := range map[string]string{
 		"list":     `{{ range ls (print "zone/" .Value) }}{{ .Value }}{{ end }}`,
