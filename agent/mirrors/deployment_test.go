@@ -11,6 +11,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
+	"syncagent/crdtstore"
 	"syncagent/internal/progress"
 	"syncagent/internal/testslow"
 )
@@ -193,7 +194,7 @@ func TestG14_DeploymentPassesHostsWithDifferentTemplates(t *testing.T) {
 func TestG14_DeploymentPassesALongProbe(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
-		d := deployment{world: w, every: 25 * time.Second}
+		d := deployment{world: w, every: 25 * time.Second, deletes: true}
 		d.start("30s")
 		d.replace(6, 3)
 	}, balancers[0])
@@ -351,4 +352,59 @@ func TestG14_ExpiryCutsNoHoldShort(t *testing.T) {
 		d.pass(8 * time.Second)
 		w.wantRunOn(3, "better")
 	}, hostKind{template: true, check: true, rollback: true}, hostKind{template: true, rollback: true, service: true})
+}
+
+func TestConfirmationForcesNoLaterValueOfANewList(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		first := w.hosts[0]
+		first.edit = `{{ if key "/app/site" | eq "site=bad" }}{{ range ls "/keys" }}{{ .Value }} {{ end }}{{ end }}`
+		d := deployment{world: w}
+		d.start("10s")
+		w.write(map[string]string{"site": "bad"})
+		d.pass(simSettle)
+		w.register("extra", "up")
+		d.pass(4 * time.Second)
+		_, err := first.running().current().list[0].do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
+		w.must(err)
+		write(w.t, w.store, crdtstore.Op{Path: "/keys/later", Value: []byte("unconfirmed"), Expires: time.Now().Add(time.Hour)})
+		d.pass(simSettle)
+		if strings.Contains(first.state(), "unconfirmed") {
+			w.t.Error(first)
+		}
+	}, balancers[0])
+}
+
+func TestValueThatWasNeverRenewedOutlastsNoLongProbe(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		grant := putOp("grant", "open")
+		grant.Expires = time.Now().Add(simSettle)
+		write(w.t, w.store, grant)
+		d := deployment{world: w}
+		d.start("5m")
+		d.wantEverywhere("grant=open")
+		w.write(map[string]string{"site": "better"})
+		d.pass(simSettle)
+		if first := w.hosts[0]; strings.Contains(first.state(), "grant") {
+			w.t.Error(first)
+		}
+	}, balancers[0])
+}
+
+func TestG14_RefusedRolloutGivesNoTurnToAStoppedChange(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.byChance = true // how often the rollout is retried
+		w.stopBadSite()
+		second := w.hosts[1]
+		w.makeIll(second)
+		w.beginRollout("new")
+		time.Sleep(simSettle / 4)
+		w.register("backend", "up")
+		time.Sleep(2 * simSettle)
+		if saw := fmt.Sprint(second.saw("checked")); strings.Contains(saw, "bad") || !strings.Contains(saw, "logo=new") {
+			w.t.Error("the second host checked", saw)
+		}
+	}, hostKind{check: true}, hostKind{template: true, check: true})
 }

@@ -39,7 +39,7 @@ type Change struct {
 	Complete bool
 	// Expiring says that only a value with a TTL has come, changed or expired. For a Composer that may be one of its values.
 	Expiring bool
-	// Listed, with Expiring, says that these values are entries of a Composer's list that may outlast their expiry, and so are no secrets.
+	// Listed, with Expiring, says that these values are entries of a Composer's list, and that none of them has to vanish on time.
 	Listed bool
 	// Reached, in a message without a path, is a state of the source whose changes have all come: see trigger.Round. It is 0 if
 	// the states have no numbers.

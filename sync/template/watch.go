@@ -33,8 +33,8 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 			cause.Complete = cause.Complete || next.latest.Complete()
 		}
 		if next.file != now.file {
-			expiring, listed := onlyTTLsDiffer(now, next)
-			if err := fn(mirror.Change{File: next.file, Complete: cause.Complete, Expiring: expiring, Listed: listed && s.o.Keep != nil}); err != nil {
+			expiring, listed := s.onlyTTLsDiffer(ctx, now, next)
+			if err := fn(mirror.Change{File: next.file, Complete: cause.Complete, Expiring: expiring, Listed: listed}); err != nil {
 				return err
 			}
 		}
@@ -44,11 +44,12 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 
 // onlyTTLsDiffer returns Expiring and Listed of the mirror.Change between two renderings. What only one of them has read, such as the
 // settings of a new backend, has not changed.
-func onlyTTLsDiffer(before, next *rendering) (expiring, listed bool) {
+func (s *Source) onlyTTLsDiffer(ctx context.Context, before, next *rendering) (expiring, listed bool) {
 	if next.read == nil || before.Used.templates != next.Used.templates {
 		return false, false
 	}
-	listed = true
+	listed = s.o.Keep != nil
+	ended := map[string]record.Version{} // unless they were deleted, they were revoked or have to expire on time
 	for path, v := range changesOf(before.values(), next.values().Shown()) {
 		was, read := before.version(path)
 		if _, reads := next.version(path); !read || !reads || was == v {
@@ -62,9 +63,23 @@ func onlyTTLsDiffer(before, next *rendering) (expiring, listed bool) {
 		if !inList && !with.read[path].Expires {
 			return false, false
 		}
+		if _, wasKept := findListed(before.added, path); !wasKept && v.Compare(was) < 0 {
+			ended[path] = was
+		}
 		expiring, listed = true, listed && inList
 	}
-	return expiring, expiring && listed
+	return expiring, expiring && listed && s.wereDeleted(ctx, ended)
+}
+
+// wereDeleted reports whether a later delete is known for each of some versions.
+func (s *Source) wereDeleted(ctx context.Context, versions map[string]record.Version) bool {
+	lifetimes, _ := s.Lifetimes(ctx, versions) // the next watch meets the error, too
+	for path, v := range versions {
+		if lifetimes[path].Deleted.Compare(v) <= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // Stalled reports whether Watch hangs, for instance on a file of this host that the template reads.

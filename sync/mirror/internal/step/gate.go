@@ -170,6 +170,8 @@ func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pend
 	t := Turn{Why: "it has just come"}
 	if g.pending.is(files) {
 		t = g.pending.Decision
+	} else if own.Held {
+		t = own
 	}
 	if !t.Confirmed && (own.Take || g.open || g.hasCleared(files)) {
 		t = Turn{Take: true, Confirmed: own.Confirmed}

@@ -63,7 +63,7 @@ func (all *parts) accepted() bool {
 func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
 	if composed { // its text may be one that no command has seen
-		return step{items: duties.items, values: all.top, expiries: !all.moves}, step{forced: true, items: all.duties}
+		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
 	}
 	if len(all.exempt) == 0 {
 		return step{}, duties

@@ -42,7 +42,7 @@ func (s *Stepper) publishRefused(all parts, whole step) {
 }
 
 // refusedRollout is a rollout that a command has refused. It is exempt, so it would be in every step that follows. Once a value with a TTL
-// needs such a step, it joins the change instead, which is then stopped like any other.
+// needs such a step, it becomes the stopped change instead, unless another change waits.
 type refusedRollout struct {
 	refusedValues
 	joined bool
@@ -56,16 +56,14 @@ func (r *refusedRollout) cause(why Cause, p Planned) (none Cause) {
 	return why
 }
 
-// noteRollout takes in the end of a step. A rollout is to blame for its refusal only if no change was in it.
+// noteRollout takes in the refusal of a step, if it has one. A rollout is to blame only if no change is in that step.
 func (s *Stepper) noteRollout(all parts, st step) {
 	if len(all.rollout) == 0 || st.change != "" {
 		return
 	}
-	s.rollout = refusedRollout{}
-	if s.Refused() {
-		s.rollout.values = setOf(all.rollout)
-		s.rollout.why, _ = s.recordedRefusal(st)
-		s.rollout.why.Commands = s.digestCommands()
+	if why, refused := s.recordedRefusal(st); refused {
+		why.Commands = s.digestCommands()
+		s.rollout = refusedRollout{refusedValues: refusedValues{setOf(all.rollout), why}}
 	}
 }
 
@@ -73,9 +71,13 @@ func (s *Stepper) noteRollout(all parts, st step) {
 func (s *Stepper) divideWithRollout(ctx context.Context, items []plan.Item) (parts, error) {
 	all, err := s.divide(ctx, items)
 	refused := slices.ContainsFunc(all.rollout, func(d difference) bool { return s.rollout.values.has(d.Planned) })
-	backends := all.expired || slices.ContainsFunc(all.differences, func(d difference) bool { return d.expires })
-	if err != nil || !refused || !backends {
+	if err != nil || !refused {
 		return all, err
+	}
+	others, backends := separate(all.differences, s.o.Journal.Stop())
+	needsStep := all.expired || len(backends) > 0
+	if len(others) > 0 || !needsStep { // a retry of the rollout would bring the others in without their turn
+		return all, nil
 	}
 	s.rollout.joined = true
 	all, err = s.divide(ctx, items)

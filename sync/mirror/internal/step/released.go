@@ -55,14 +55,36 @@ func (r valueSet) divide(change []difference) (ahead, later []difference) {
 	return ahead, later
 }
 
-// coverNewPaths reports whether all values have had their turn that a text reads and the last good one does not.
-func (r valueSet) coverNewPaths(good, next Values) bool {
-	for path, v := range next.Shown() {
-		if _, read := good.Get(path); !read && r[path].Version != v {
+func (r valueSet) version(path string) record.Version { return r[path].Version }
+
+// askedChange is the change that the gate has.
+type askedChange struct {
+	differences []difference
+	madeOf      string // of its text
+}
+
+// madeOf returns the values in the text of a change; empty unless the file is composed.
+func (s *Stepper) madeOf(all *parts) string {
+	return cmp.Or(all.text.MadeOf, s.desired(s.o.File).MadeOf)
+}
+
+// newPathsAre reports whether the values that the text of a change reads, and the last good one does not, have known versions. They are
+// not among its differences.
+func (s *Stepper) newPathsAre(all *parts, known func(path string) record.Version) bool {
+	for path, v := range ParseValues(s.madeOf(all)).Shown() {
+		if _, read := all.top.Get(path); !read && known(path) != v {
 			return false
 		}
 	}
 	return true
+}
+
+// isAsked reports whether the gate has this change already, perhaps in a text with other backends.
+func (s *Stepper) isAsked(all *parts) bool {
+	asked := setOf(s.asked.differences)
+	isNew := func(d difference) bool { return !asked.has(d.Planned) }
+	same := len(all.differences) == len(asked) && !slices.ContainsFunc(all.differences, isNew)
+	return same && s.newPathsAre(all, ParseValues(s.asked.madeOf).at)
 }
 
 // takeReleased reduces the change to the values that have had their turn or were confirmed, if there are any.
@@ -71,8 +93,9 @@ func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
 		return nil
 	}
 	turns, confirmed := s.o.Gate.releasedValues(), s.o.Gate.Pending().Decision.Confirmed
+	known := turns.version
 	if confirmed {
-		turns = setOf(s.asked)
+		turns, known = setOf(s.asked.differences), ParseValues(s.asked.madeOf).at
 	}
 	ahead, later := turns.divide(all.differences)
 	if len(ahead) == 0 || s.staysWhole(all) {
@@ -87,9 +110,8 @@ func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
 			return err
 		}
 	}
-	madeOf := cmp.Or(part.text.MadeOf, s.desired(s.o.File).MadeOf)
-	sameEdit := setOf(ahead)[edition] == turns[edition]
-	if (confirmed && sameEdit) || (!confirmed && turns.coverNewPaths(all.top, ParseValues(madeOf))) {
+	editedSince := confirmed && setOf(ahead)[edition] != turns[edition]
+	if !editedSince && s.newPathsAre(&part, known) {
 		*all = part
 		all.released = Turn{Take: true, Confirmed: confirmed}
 	}
@@ -118,4 +140,16 @@ func (s *Stepper) expiriesWait(all parts) bool {
 	}
 	s.expectExpiry(until)
 	return true
+}
+
+// backendsWait reports whether values with a TTL wait that nobody has stopped.
+func (s *Stepper) backendsWait(all parts) bool {
+	stop := s.o.Journal.Stop()
+	if !stop.On {
+		return slices.ContainsFunc(all.differences, func(d difference) bool { return d.expires })
+	}
+	return slices.ContainsFunc(all.aside, func(d difference) bool {
+		_, stopped := stoppedAlone(stop, d)
+		return !stopped
+	})
 }

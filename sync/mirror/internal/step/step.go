@@ -112,7 +112,7 @@ type Stepper struct {
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
 	step       step                // that is under way
-	asked      []difference        // the change that the gate has
+	asked      askedChange
 	rollout    refusedRollout
 	tried      attempts
 	refusedNow map[string]bool    // digests of the states that were refused in this pass
@@ -170,9 +170,9 @@ func (s *Stepper) InTurn() bool {
 	return s.o.Waves && s.step.change != "" && !s.step.forced && !s.fills
 }
 
-// IsInterim reports whether the step that is under way only takes expired values out of a text, while a change waits in waves. No other
-// host relies on its verdict, and new backends wait for it.
-func (s *Stepper) IsInterim() bool { return s.o.Waves && s.step.expiries }
+// IsInterim reports whether the step that is under way only takes expired values out of a text, while new ones wait in waves. No other
+// host relies on its verdict.
+func (s *Stepper) IsInterim() bool { return s.step.interim }
 
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
@@ -188,14 +188,14 @@ func (s *Stepper) desired(path string) plan.Desired {
 
 // step is what one call of apply is meant to do.
 type step struct {
-	items    []plan.Item
-	forced   bool   // no command can refuse it
-	whole    bool   // it ends at the state of the source, apart from what is set aside
-	aside    bool   // it adds values that are set aside
-	expiries bool   // it only takes expired values out of a text, while a change waits
-	down     bool   // with aside: the service did not work before it
-	change   string // digest of the change in it
-	values   Values // of its text, if another one may have been composed since
+	items   []plan.Item
+	forced  bool   // no command can refuse it
+	whole   bool   // it ends at the state of the source, apart from what is set aside
+	aside   bool   // it adds values that are set aside
+	interim bool   // see IsInterim
+	down    bool   // with aside: the service did not work before it
+	change  string // digest of the change in it
+	values  Values // of its text, if another one may have been composed since
 }
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
@@ -238,6 +238,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		return false, err
 	}
 	s.publishRefused(all, whole)
+	s.noteRollout(all, whole) // the refusal may be older than the knowledge that it is a rollout
 	refusal := tried.refusal
 	if refusal == "" {
 		refusal = s.refusalOf(whole)
@@ -261,6 +262,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	untried := len(exempt.items) > 0 && !tried.exempt && s.refusalOf(exempt) == ""
 	if untried && onTop && first && !s.expiriesWait(all) {
 		tried.exempt = true
+		exempt.interim = s.o.Waves && !all.moves && s.backendsWait(all)
 		err := s.applyPart(ctx, p, exempt)
 		s.noteRollout(all, exempt)
 		return true, err
@@ -333,7 +335,7 @@ func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
 		}
 	}
 	err := s.o.Dir.Apply(ctx, p)
-	if s.o.Waves && s.o.Probes && !st.forced && !st.expiries {
+	if s.o.Waves && s.o.Probes && !st.forced && !st.interim {
 		s.noteProbe()
 	}
 	return err

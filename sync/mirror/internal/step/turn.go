@@ -67,15 +67,17 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	if s.o.Composer != nil && len(all.aside) > 0 {
 		files[s.o.File] = all.textWithoutAside(files[s.o.File], digest)
 	}
-	switch {
+	switch before := s.o.Gate.Pending().Decision; {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
 	case all.released.Take:
 		t = all.released
 	case !s.o.Waves, s.fills, s.o.Journal.Summary().Refused.Change == digest:
 		t = Turn{Take: true}
+	case before.Held && s.isAsked(&all):
+		t = before
 	}
-	s.asked = all.differences
+	s.asked = askedChange{all.differences, s.madeOf(&all)}
 	t, s.now.Pending = s.o.Gate.ask(files, refused, t)
 	return t
 }
