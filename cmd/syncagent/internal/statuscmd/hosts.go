@@ -51,6 +51,8 @@ With a PATH or PREFIX, show which hosts have its current values, and why others 
 
 This asks only hosts that may read the path; a note names the others. The exit code is 0 if all
 hosts are done, and 7 otherwise, also if this host still waits for one of the values.
+A value that was deleted or has expired is done once all hosts have removed it. For an unknown path
+the exit code is 3, and without the right to read it 4.
 
 With --connections, list how this agent is connected to the others: state, round trip, last sync
 and clock skew.
