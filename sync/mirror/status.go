@@ -336,7 +336,10 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.Next = verdictOnAbsent(j.Summary().Verdict, p.Unchecked)
 	}
 	p = m.WithAside(path, p)
-	if b, _ := j.Base(rel); b.MadeOf != "" && b.Version == p.Version { // else the file has just changed
+	if b, _ := j.Base(rel); b.MadeOf != "" {
+		if b.Version != p.Version { // the file has just changed, and the verdict is that of other values
+			return m.Progress(path)
+		}
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
