@@ -158,7 +158,7 @@ func TestG14_BackendThatACheckRefusesHoldsUpNoCrowd(t *testing.T) {
 				w.register("wrong", "bad")
 			}
 		}
-		time.Sleep(3 * simSettle / 2)
+		time.Sleep(100 * time.Second) // one by one, the probes alone would take 120
 		delete(w.values, "wrong")
 		w.wantCurrent(w.started()...)
 		w.wantBadOn(1)
@@ -333,7 +333,8 @@ func TestG14_DeploymentRetriesNoRefusedEdit(t *testing.T) {
 		d.replace(2, 4)
 		h := w.hosts[1]
 		w.must(os.WriteFile(filepath.Join(h.top, "template"), []byte(`{{range ls "/app"}}{{.Value}} {{end}}bad`), 0o600))
-		d.replace(12, 5)
+		d.replace(8, 6) // a backend that shares the step of the edit gets a probe of its own, and later ones wait for it
+		d.replace(4, 5)
 		if ran := h.saw("ran"); strings.Count(fmt.Sprint(ran), "bad") != 1 {
 			w.t.Errorf("it saw %q", ran)
 		}
@@ -407,4 +408,39 @@ func TestG14_RefusedRolloutGivesNoTurnToAStoppedChange(t *testing.T) {
 			w.t.Error("the second host checked", saw)
 		}
 	}, hostKind{check: true}, hostKind{template: true, check: true})
+}
+
+// The first host refuses a backend behind a stopped change, and passes it at a retry.
+func TestG14_BackendThatPassesLaterReachesAllHosts(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, meanwhile := range map[string]func(*world){
+		"quiet":   func(*world) {},
+		"restart": func(w *world) { w.hosts[1].stop(); w.hosts[1].start() },
+		"repair":  func(w *world) { w.write(map[string]string{"site": "good"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				d := deployment{world: w}
+				d.start("2s")
+				w.write(map[string]string{"site": "bad"})
+				d.pass(simSettle / 2)
+				w.register("wrong", "bad")
+				d.pass(simSettle / 2)
+				starting := filepath.Join(w.hosts[0].top, "starting")
+				w.must(os.WriteFile(starting, nil, 0o600))
+				w.register("early", "starts")
+				d.pass(simSettle / 2)
+				if strings.Contains(w.hosts[1].state(), "early") {
+					w.t.Fatalf("a refused backend has reached the second host:\n%s", w)
+				}
+				meanwhile(w)
+				d.pass(simSettle / 2)
+				w.must(os.Remove(starting))
+				d.pass(12 * time.Minute)
+				d.wantEverywhere("early=starts")
+				w.wantBadOn(1)
+			}, hostKind{template: true, check: true}, hostKind{check: true, service: true})
+		})
+	}
 }

@@ -155,6 +155,8 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		one.Decide(change, turnOf(answer.Msg.GetTurn()))
 		one.Release(releasedBy(answer.Msg.GetTurn()))
+		lifted, _ := waitingOf(answer.Msg.GetLifted()) // the agent has written these versions
+		one.LiftHolds(lifted)
 		turnAside := answer.Msg.GetTurnAside()
 		if turnAside != nil { // an earlier agent gives them no turn
 			one.DecideAside(aside, turnOf(turnAside))

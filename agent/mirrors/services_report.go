@@ -54,9 +54,13 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &apiv1.ReportMirrorResponse{
+	answer := &apiv1.ReportMirrorResponse{
 		Questions: one.questionsNow(), Command: one.slot.next(), Turn: turn, TurnAside: turnAside, Revision: reportRevision,
-	}, nil
+	}
+	if one.gate != nil {
+		answer.Lifted = waitingValues(one.gate.lifted())
+	}
+	return answer, nil
 }
 
 // take notes what a mirror reports, and returns what waits in it. The service is nil if that was its end.

@@ -76,10 +76,12 @@ type simHost struct {
 func (h *simHost) out() string { return filepath.Join(h.top, "out") }
 
 // simCommand notes the words in the files of the directory $1 in the log $2. It fails for a bad site, for a crt that is not its key,
-// and on a host that has the file ill beside that log. A host with the file frail falls ill of anything bad.
+// and on a host that has the file ill beside that log. A host with the file frail falls ill of anything bad. A backend that
+// starts fails where the file starting is.
 const simCommand = `s=; for f in "$1"/*; do if [ -f "$f" ]; then read -r v <"$f"; s="$s $v"; fi; done; echo $s >>"$2"
 case "$s" in *bad*) [ ! -e "${2%/*}/frail" ] || : >"${2%/*}/ill";; esac
 [ ! -e "${2%/*}/ill" ] || exit 1
+case "$s" in *=starts*) [ ! -e "${2%/*}/starting" ] || exit 1;; esac
 crt="${s#*crt=}"; key="${s#* key=}"; case "$s" in *bad*) exit 1;; esac; [ "${crt%% *}" = "${key%% *}" ]`
 
 // simAccepts is simCommand for a command that never fails.

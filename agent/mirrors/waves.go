@@ -68,6 +68,7 @@ type waveGate struct {
 	repeats    bool             // that change is onlyRepeats
 	divisible  bool             // that change isDivisible
 	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
+	reviewed   time.Time        // see reviewHolds
 	outputs    sync.Map         // wave.ID -> what that host's command printed
 
 	mu     sync.Mutex
@@ -85,6 +86,7 @@ type decision struct {
 	mirror.Turn
 	brief     string // Why without the files and the output, which not every host may read
 	blocker   wave.Blocker
+	heldBy    wave.ID   // with Held: see heldValue.By
 	unused    bool      // its turn has come, but another mirror of this host holds a part of the write
 	at, until time.Time // when it was made, and when to look again
 
@@ -136,6 +138,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		one.Decide(change, d.Turn)
 		one.Release(d.released)
 		dAside, lookedAside := g.decideAside(aside)
+		one.LiftHolds(g.lifted())
 		one.DecideAside(aside, dAside.Turn)
 		one.ReleaseAside(dAside.released)
 		select {
@@ -230,12 +233,12 @@ func (g *waveGate) snapshot() *gateState {
 	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.queued, last: g.last, aside: aside}
 }
 
-// decideAside is decide for the values that a mirror has set aside. The second gate rests while there are none.
+// decideAside is decide for the values that a mirror has set aside. The second gate rests while none waits or is held.
 func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-chan struct{}) {
 	g.aside.mu.Lock()
 	rests := len(waiting) == 0 && g.aside.change == ""
 	g.aside.mu.Unlock()
-	if rests {
+	if rests && len(g.heldAside()) == 0 {
 		return d, nil
 	}
 	return g.aside.decide(waiting)
@@ -375,6 +378,10 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 			members = append(members, id)
 		}
 	}
+	if g.aside == nil {
+		g.reviewHolds(ctx, hosts)
+		now = time.Now()
+	}
 	if change == "" {
 		g.before, g.waitsSince = nil, time.Time{}
 		g.turn.Idle()
@@ -412,10 +419,11 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
-		d.passed = passed
+		d.passed, d.heldBy = passed, cmp.Or(v.Obstacle.Host, v.Who)
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take || d.Held {
+		g.noteHolds(awaited, d)
 		g.waitsSince = time.Time{}
 	}
 	if d.Take {

@@ -89,7 +89,7 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
 	question := g.question(page)
-	question.Aside = g.aside == nil
+	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.heldAside().holds) // that host may still have it aside
 	if g.repeats {
 		withoutProof(question)
 	}

@@ -46,6 +46,8 @@ type gateMemory struct {
 	Hosts     int         `json:"hosts,omitempty"`     // that took part when it last let a change through
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
 
+	Holds heldValues `json:"holds,omitempty"` // only of a second gate
+
 	// Only the memory with the name ofHost has these.
 	Stops []stop              `json:"stops,omitempty"`
 	Held  map[string]writeSet `json:"held,omitempty"` // see claimKept

@@ -30,8 +30,9 @@ const heldByAbsent = "another mirror of this host lacks a stopped part of the wr
 // claim is what one gate holds back by its own decision.
 type claim struct {
 	writes writeSet
-	ready  bool   // its waves would let them through
-	held   string // why it will not, without names of files; empty: it waits or is ready
+	ready  bool    // its waves would let them through
+	held   string  // why it will not, without names of files; empty: it waits or is ready
+	by     wave.ID // with held: see heldValue.By
 	at     time.Time
 }
 
@@ -69,6 +70,18 @@ func (all *claims) set(gate string, c claim) {
 	defer all.mu.Unlock()
 	c.at = time.Now()
 	all.byGate[gate] = c
+}
+
+// holds reports whether a gate holds the write of a version.
+func (all *claims) holds(p mirror.Planned) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, c := range all.byGate {
+		if c.held != "" && c.writes[p.Version.Write.String()] {
+			return true
+		}
+	}
+	return false
 }
 
 // expire ends the claims that count no more, given the states of all mirrors. It returns the writes of those that are held, by gate.
@@ -191,7 +204,7 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
 	mine := claim{writes: writesOf(lacks), ready: v.Take}
 	if v.Held {
-		mine.held = own.brief
+		mine.held, mine.by = own.brief, own.heldBy
 	}
 	g.claims.set(g.dir, mine)
 	other, by, blocked := g.claims.blocking(g.dir)
@@ -199,7 +212,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 	case !blocked, v.Held:
 		return own
 	case other.held != "" && !g.mayRepair(other, lacks[0]):
-		own.brief, own.unused = other.held, v.Take
+		own.brief, own.heldBy, own.unused = other.held, other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
 	case v.Take && (v.Step > 1 || other.held != ""):
 		own.brief = "another mirror of this host waits with a part of the write"

@@ -87,6 +87,9 @@ func (m *Mirror) Release(values []Planned) { m.gate.Release(byPath(values)) }
 // ReleaseAside is Release for values that WaitingAside returned.
 func (m *Mirror) ReleaseAside(values []Planned) { m.gate.Aside.Release(byPath(values)) }
 
+// LiftHolds has values that DecideAside has held wait for a turn again. It replaces the list of the last call.
+func (m *Mirror) LiftHolds(values []Planned) { m.gate.LiftHolds(byPath(values)) }
+
 func byPath(values []Planned) map[string]step.Planned {
 	all := make(map[string]step.Planned, len(values))
 	for _, p := range values {

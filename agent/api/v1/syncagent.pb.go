@@ -9273,7 +9273,9 @@ type ReportMirrorResponse struct {
 	// To prepare with missing: those that have expired and stay. The template asks again.
 	Kept []*ListedValue `protobuf:"bytes,30,rep,name=kept,proto3" json:"kept,omitempty"`
 	// As turn, for the values in waiting_aside.
-	TurnAside     *MirrorTurn `protobuf:"bytes,40,opt,name=turn_aside,json=turnAside,proto3" json:"turn_aside,omitempty"`
+	TurnAside *MirrorTurn `protobuf:"bytes,40,opt,name=turn_aside,json=turnAside,proto3" json:"turn_aside,omitempty"`
+	// Values that turn_aside has held, and that may wait for a turn again. See mirror.Mirror.LiftHolds.
+	Lifted        []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9367,6 +9369,13 @@ func (x *ReportMirrorResponse) GetKept() []*ListedValue {
 func (x *ReportMirrorResponse) GetTurnAside() *MirrorTurn {
 	if x != nil {
 		return x.TurnAside
+	}
+	return nil
+}
+
+func (x *ReportMirrorResponse) GetLifted() []*WaitingValue {
+	if x != nil {
+		return x.Lifted
 	}
 	return nil
 }
@@ -10876,7 +10885,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
-	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xb3\x03\n" +
+	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xe7\x03\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -10888,7 +10897,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\x12-\n" +
 	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\x127\n" +
 	"\n" +
-	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\"\x97\x01\n" +
+	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
+	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\x97\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -11295,103 +11305,104 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	122, // 103: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
 	121, // 104: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
 	123, // 105: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	64,  // 106: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 107: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 108: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 109: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 110: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 111: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 112: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 113: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 114: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 115: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 116: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 117: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 118: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 119: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 120: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 121: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 122: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 123: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 124: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 125: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 126: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 127: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 128: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 129: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 130: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 131: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 132: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 133: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 134: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 135: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 136: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 137: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 138: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 139: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 140: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 141: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 142: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 143: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 144: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 145: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 146: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 147: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 148: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 149: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 150: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 151: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 152: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 153: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 154: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 155: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 156: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 157: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 158: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 159: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 160: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 161: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 162: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 163: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 164: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 165: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 166: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 167: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 168: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 169: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 170: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 171: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 172: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 173: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 174: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 175: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 176: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 177: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 178: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 179: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 180: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 181: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 182: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 183: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 184: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 185: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 186: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 187: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 188: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 189: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 190: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 191: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 192: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 193: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 194: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 195: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 196: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 197: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	158, // [158:198] is the sub-list for method output_type
-	118, // [118:158] is the sub-list for method input_type
-	117, // [117:118] is the sub-list for extension type_name
-	116, // [116:117] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	122, // 106: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 107: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 108: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 109: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 110: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 111: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 112: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 113: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 114: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 115: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 116: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 117: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 118: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 119: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 120: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 121: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 122: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 123: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 124: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 125: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 126: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 127: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 128: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 129: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 130: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 131: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 132: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 133: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 134: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 135: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 136: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 137: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 138: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 139: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 140: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 141: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 142: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 143: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 144: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 145: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 146: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 147: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 148: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 149: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 150: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 151: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 152: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 153: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 154: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 155: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 156: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 157: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 158: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 159: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 160: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 161: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 162: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 163: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 164: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 165: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 166: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 167: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 168: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 169: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 170: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 171: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 172: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 173: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 174: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 175: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 176: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 177: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 178: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 179: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 180: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 181: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 182: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 183: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 184: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 185: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 186: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 187: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 188: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 189: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 190: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 191: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 192: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 193: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 194: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 195: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 196: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 197: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 198: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	159, // [159:199] is the sub-list for method output_type
+	119, // [119:159] is the sub-list for method input_type
+	118, // [118:119] is the sub-list for extension type_name
+	117, // [117:118] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }

@@ -15,7 +15,8 @@ import (
 
 // A stopped change may stay for days, and backends that register with a TTL must not wait for it. So from then on, values with a TTL at
 // other paths are set aside, and so are their deletes. They form a second change, with its own gate, on top of the last good state. If
-// that is stopped too, its values wait until they are replaced, and later ones pass again. When the first change ends, they take its place.
+// that is stopped too, later ones pass again, while its values wait to be replaced, retried or lifted. When the first change ends, the
+// oldest of them takes its place.
 //
 // A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups.
 //
@@ -187,6 +188,7 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 		return s.o.Journal.SetStop(journal.Stop{})
 	}
 	stopped, aside := separate(all.differences, stop)
+	s.liftHolds(stop, aside)
 	if len(stopped) == 0 {
 		stop, all.inherited = s.succeed(stop, aside)
 		stopped, aside = separate(all.differences, stop)
@@ -217,19 +219,36 @@ func (s *Stepper) reduce(ctx context.Context, all *parts, change, aside []differ
 	return true, nil
 }
 
-// succeed returns the stop after the stopped change has gone: the values that were stopped on their own take its place. If this mirror
-// has refused them all and nothing else has changed, it also returns their refusal.
-func (s *Stepper) succeed(before journal.Stop, aside []difference) (stop journal.Stop, refusal journal.Refusal) {
-	stop.Values = map[string]journal.StoppedValue{}
-	stands := true
-	for _, d := range aside {
-		if v, ok := stoppedAlone(before, d); ok {
-			stop.On, stop.Values[d.Path] = true, journal.StoppedValue{}
-			refusal, stands = v.Refusal, stands && v.Refusal.Commands == s.digestCommands()
+// liftHolds takes the writes out of a stop that no other host stops any more.
+func (s *Stepper) liftHolds(stop journal.Stop, aside []difference) {
+	held, _ := partition(aside, func(d difference) bool { return stop.Values[d.Path].Held != "" })
+	lifted, others := partition(held, func(d difference) bool { return s.o.Gate.isLifted(d.Planned) })
+	stays := map[record.ID]bool{}
+	for _, v := range writesOf(others) {
+		stays[v.Write] = true
+	}
+	for _, d := range lifted {
+		if !stays[d.by.Write] {
+			delete(stop.Values, d.Path)
 		}
 	}
-	if !stands {
-		return stop, journal.Refusal{}
+}
+
+// succeed returns the stop after the stopped change has gone, and the refusal that it inherits. The oldest write that was stopped on its
+// own takes its place. The others stay aside, for each may pass without it. Those that are due for another try count as new.
+func (s *Stepper) succeed(before journal.Stop, aside []difference) (stop journal.Stop, refusal journal.Refusal) {
+	stopped, _ := partition(aside, func(d difference) bool {
+		v, ok := stoppedAlone(before, d)
+		due := v.Refusal.Commands != s.digestCommands() || (v.Refusal.Retry && s.retry)
+		return ok && (v.Held != "" || !due)
+	})
+	stop = journal.Stop{On: len(stopped) > 0, Values: map[string]journal.StoppedValue{}}
+	first, others := oneWrite(stopped, 0)
+	for _, d := range first {
+		stop.Values[d.Path], refusal = journal.StoppedValue{}, before.Values[d.Path].Refusal
+	}
+	for _, d := range others {
+		stop.Values[d.Path] = before.Values[d.Path]
 	}
 	return stop, refusal
 }

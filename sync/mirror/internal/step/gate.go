@@ -60,6 +60,7 @@ type Gate struct {
 	aside   map[string]Aside   // see SetAside
 	refused refusedValues      // see RefusalOf
 	turns   valueSet           // see Release
+	lifted  valueSet           // see LiftHolds
 	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
@@ -160,6 +161,24 @@ func (g *Gate) releasedValues() valueSet {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.turns
+}
+
+// LiftHolds is mirror.Mirror.LiftHolds. Nobody may change the map afterwards.
+func (g *Gate) LiftHolds(values map[string]Planned) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(values) > 0 && !maps.Equal(g.lifted, values) {
+		pause.Wake(g.decided)
+	}
+	g.lifted = values
+}
+
+// isLifted reports whether LiftHolds names a value, or a delete at its path.
+func (g *Gate) isLifted(p Planned) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	named, ok := g.lifted[p.Path]
+	return ok && (p.Version.IsZero() || p.Version == named.Version)
 }
 
 // ask returns the decision about a change, and what is pending from now on. Own is the caller's decision; the zero value is none. What

@@ -1,0 +1,139 @@
+package mirrors
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// A value that the second gate holds leaves that gate, so that later ones can pass. But a refusal is not final: a retry may succeed, or
+// another value may turn out to be the cause. So the gate records who has stopped the value, and goes on asking that host. Once it has
+// passed there, the hold is lifted, and the value waits for a turn like a new one. Silence lifts nothing.
+
+// heldValue is a value that the second gate has held.
+type heldValue struct {
+	Version string  `json:"version"`
+	By      wave.ID `json:"by,omitzero"` // zero: another mirror of this host
+	Lifted  bool    `json:"lifted,omitempty"`
+}
+
+// heldValues has them by path.
+type heldValues map[string]heldValue
+
+// where returns the versions of those that match.
+func (all heldValues) where(matches func(heldValue) bool) (values []mirror.Planned) {
+	for path, h := range all {
+		if v, _, err := record.ParseVersion(h.Version); err == nil && matches(h) {
+			values = append(values, mirror.Planned{Path: path, Version: v})
+		}
+	}
+	sortNewestFirst(values)
+	return values
+}
+
+// holds reports whether a version is still held.
+func (all heldValues) holds(p mirror.Planned) bool {
+	h, known := all[p.Path]
+	return known && !h.Lifted && h.Version == p.Version.String()
+}
+
+// heldAside returns what the second gate of this mirror has held. Nobody may change it.
+func (g *waveGate) heldAside() heldValues { return g.memory.get(mirrorOf(g.dir) + asideSuffix).Holds }
+
+// lifted returns the values for mirror.Mirror.LiftHolds.
+func (g *waveGate) lifted() []mirror.Planned {
+	return g.heldAside().where(func(h heldValue) bool { return h.Lifted })
+}
+
+// changeHolds saves what fn makes of a copy of the held values.
+func (g *waveGate) changeHolds(fn func(heldValues)) {
+	g.memory.update(mirrorOf(g.dir)+asideSuffix, func(m *gateMemory) bool {
+		before := m.Holds
+		m.Holds = heldValues{}
+		maps.Copy(m.Holds, before)
+		fn(m.Holds)
+		return !maps.Equal(before, m.Holds)
+	})
+}
+
+// noteHolds takes in the decision of either gate. Like the mirror, it holds the write of the culprit, or all if that is not known.
+func (g *waveGate) noteHolds(about []mirror.Planned, d decision) {
+	culprit, known := versionsOf(about)[d.Culprit]
+	g.changeHolds(func(all heldValues) {
+		for _, p := range about {
+			blamed := !known || p.Version.Write == culprit.Write
+			switch {
+			case d.Take:
+				delete(all, p.Path)
+			case d.Held && blamed && g.aside == nil:
+				all[p.Path] = heldValue{Version: p.Version.String(), By: d.heldBy}
+			}
+		}
+	})
+}
+
+// reviewHolds lifts the holds whose reason has ended, and forgets those of values that are gone. It is a part of the second gate's look.
+func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
+	held := g.heldAside()
+	if len(held) == 0 || time.Since(g.reviewed) < wave.AskHeld || g.cannotAsk() != "" {
+		return
+	}
+	g.reviewed = time.Now()
+	stored, err := storedAt(g.Store, slices.Collect(maps.Keys(held)))
+	if err != nil { // the agent stops
+		return
+	}
+	byHost := map[wave.ID][]mirror.Planned{}
+	for _, p := range held.where(func(h heldValue) bool { return !h.Lifted }) {
+		byHost[held[p.Path].By] = append(byHost[held[p.Path].By], p)
+	}
+	var free []mirror.Planned
+	for id, values := range byHost {
+		switch {
+		case id == wave.ID{}:
+			free = append(free, slices.DeleteFunc(values, g.claims.holds)...)
+		case !hosts[id].Member:
+			free = append(free, values...)
+		default:
+			free = append(free, g.passedAt(ctx, hosts[id].Peer, values)...)
+		}
+	}
+	g.changeHolds(func(all heldValues) {
+		for _, p := range free {
+			all[p.Path] = heldValue{Version: p.Version.String(), Lifted: true}
+		}
+		maps.DeleteFunc(all, func(path string, h heldValue) bool { return stored[path].version.String() != h.Version })
+	})
+}
+
+// passedAt returns those of some values that a host has passed, or will never try.
+func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values []mirror.Planned) (passed []mirror.Planned) {
+	rights := g.Store.Policy()
+	var readable []mirror.Planned
+	for _, p := range values {
+		if rights.MayReadPath(host, p.Path) {
+			readable = append(readable, p)
+		} else {
+			passed = append(passed, p)
+		}
+	}
+	for page := range slices.Chunk(readable, wavesPaths) {
+		answer, noMirror, err := g.askPage(ctx, host, page)
+		if err != nil {
+			break
+		}
+		all := noMirror || (answer.Kind == wave.Healthy && !answer.Partial) // an earlier release names no paths
+		for _, p := range page {
+			if all || slices.Contains(answer.passed, p.Path) {
+				passed = append(passed, p)
+			}
+		}
+	}
+	return passed
+}
