@@ -444,3 +444,23 @@ func TestG14_BackendThatPassesLaterReachesAllHosts(t *testing.T) {
 		})
 	}
 }
+
+// Here a deleted backend reaches its expiry before the delete has had its turn.
+func TestG14_DeploymentLeavesAStoppedChangeHeld(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w, deletes: true}
+		d.start("10s")
+		w.write(map[string]string{"site": "bad"})
+		d.pass(simSettle)
+		for range 5 {
+			d.replace(1, 5)
+			for range 11 {
+				d.pass(900 * time.Millisecond)
+				for _, h := range w.hosts[1:3] {
+					w.wantStatus(h, h.state(), "stopped it")
+				}
+			}
+		}
+	}, balancers[0], balancers[1])
+}

@@ -163,7 +163,8 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	stopped := one.IsStopped()
 	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool {
 		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
-		return mayBeSetAside || one.IsAside(p.Path)
+		leaves := stopped && p.Version.IsZero() && one.IsLeaving(p.Path)
+		return mayBeSetAside || leaves || one.IsAside(p.Path)
 	})
 }
 

@@ -110,6 +110,9 @@ func (m *Mirror) IsAside(path string) bool {
 	return aside
 }
 
+// IsLeaving reports whether the last plan takes a value out of a composed file without a turn, as it does after an expiry.
+func (m *Mirror) IsLeaving(path string) bool { return m.gate.IsLeaving(path) }
+
 // WithAside returns the progress of a file for one value in it. If that is set aside, the fault of the stopped change is not its own.
 func (m *Mirror) WithAside(path string, p Progress) Progress {
 	a, aside := m.gate.SetAside()[path]

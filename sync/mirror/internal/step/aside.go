@@ -437,7 +437,7 @@ func (g *Gate) StoppedAside() map[string]string {
 }
 
 // publishAside tells the gate what is set aside.
-func (s *Stepper) publishAside(aside []difference) {
+func (s *Stepper) publishAside(aside []difference, top Values) {
 	stop, all := s.o.Journal.Stop(), make(map[string]Aside, len(aside))
 	for _, d := range aside {
 		a := Aside{Planned: d.Planned}
@@ -448,7 +448,7 @@ func (s *Stepper) publishAside(aside []difference) {
 	}
 	s.o.Gate.setAside(all)
 	if s.o.Composer != nil {
-		s.o.Gate.setPlanned(s.desired(s.o.File).MadeOf)
+		s.o.Gate.setPlanned(s.desired(s.o.File).MadeOf, top)
 	}
 }
 

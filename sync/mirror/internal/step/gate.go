@@ -61,6 +61,7 @@ type Gate struct {
 	refused refusedValues      // see RefusalOf
 	turns   valueSet           // see Release
 	lifted  valueSet           // see LiftHolds
+	top     Values             // see IsLeaving
 	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
@@ -98,9 +99,19 @@ func (g *Gate) HasPlanned(path string, v record.Version) bool {
 	return planned == nil || planned()[path] == v
 }
 
-func (g *Gate) setPlanned(madeOf string) {
+// IsLeaving is mirror.Mirror.IsLeaving.
+func (g *Gate) IsLeaving(path string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	v, named := g.top[path]
+	return named && v.IsZero()
+}
+
+// setPlanned takes in the values of the planned text, and parts.top.
+func (g *Gate) setPlanned(madeOf string, top Values) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.top = top
 	g.planned = sync.OnceValue(func() Values { return ParseValues(madeOf) }) // about most plans, nobody asks
 }
 

@@ -232,7 +232,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if err := s.takeReleased(ctx, &all); err != nil {
 		return false, err
 	}
-	s.publishAside(all.aside)
+	s.publishAside(all.aside, all.top)
 	whole := s.wholeStep(p, all)
 	if err := s.keepRefusal(all, whole); err != nil {
 		return false, err
