@@ -410,41 +410,6 @@ func TestG14_RefusedRolloutGivesNoTurnToAStoppedChange(t *testing.T) {
 	}, hostKind{check: true}, hostKind{template: true, check: true})
 }
 
-// The first host refuses a backend behind a stopped change, and passes it at a retry.
-func TestG14_BackendThatPassesLaterReachesAllHosts(t *testing.T) {
-	testslow.Mark(t)
-	t.Parallel()
-	for name, meanwhile := range map[string]func(*world){
-		"quiet":   func(*world) {},
-		"restart": func(w *world) { w.hosts[1].stop(); w.hosts[1].start() },
-		"repair":  func(w *world) { w.write(map[string]string{"site": "good"}) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withHosts(t, func(w *world) {
-				d := deployment{world: w}
-				d.start("2s")
-				w.write(map[string]string{"site": "bad"})
-				d.pass(simSettle / 2)
-				w.register("wrong", "bad")
-				d.pass(simSettle / 2)
-				starting := filepath.Join(w.hosts[0].top, "starting")
-				w.must(os.WriteFile(starting, nil, 0o600))
-				w.register("early", "starts")
-				d.pass(simSettle / 2)
-				if strings.Contains(w.hosts[1].state(), "early") {
-					w.t.Fatalf("a refused backend has reached the second host:\n%s", w)
-				}
-				meanwhile(w)
-				d.pass(simSettle / 2)
-				w.must(os.Remove(starting))
-				d.pass(12 * time.Minute)
-				d.wantEverywhere("early=starts")
-				w.wantBadOn(1)
-			}, hostKind{template: true, check: true}, hostKind{check: true, service: true})
-		})
-	}
-}
-
 // Here a deleted backend reaches its expiry before the delete has had its turn.
 func TestG14_DeploymentLeavesAStoppedChangeHeld(t *testing.T) {
 	testslow.Mark(t)

@@ -86,9 +86,9 @@ type decision struct {
 	mirror.Turn
 	brief     string // Why without the files and the output, which not every host may read
 	blocker   wave.Blocker
-	heldBy    wave.ID   // with Held: see heldValue.By
-	unused    bool      // its turn has come, but another mirror of this host holds a part of the write
-	at, until time.Time // when it was made, and when to look again
+	heldBy    wave.Blocker // with Held: see heldValue.By
+	unused    bool         // its turn has come, but another mirror of this host holds a part of the write
+	at, until time.Time    // when it was made, and when to look again
 
 	passed   []mirror.Planned // a part of the change that another host has passed
 	released []mirror.Planned // see mirror.Mirror.Release; decide adds it
@@ -420,7 +420,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
-		d.passed, d.heldBy = passed, cmp.Or(v.Obstacle.Host, v.Who)
+		d.passed, d.heldBy = passed, v.Obstacle
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take || d.Held {
@@ -445,6 +445,9 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	}
 	if last := g.lastVerdict(); last.Result == progress.ResultRefused || last.Result == progress.ResultOpen && last.Change == 0 {
 		g.turn.MayRepair()
+	}
+	if by, refused := g.heldAside().refusalOf(awaited); refused && !o.Refused { // it has taken the place of the stopped change
+		o = by
 	}
 	g.turn.Recall(o)
 	g.before, g.arrived = awaited, time.Now()

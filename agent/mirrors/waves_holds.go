@@ -18,9 +18,9 @@ import (
 
 // heldValue is a value that the second gate has held.
 type heldValue struct {
-	Version string  `json:"version"`
-	By      wave.ID `json:"by,omitzero"` // zero: another mirror of this host
-	Lifted  bool    `json:"lifted,omitempty"`
+	Version string       `json:"version"`
+	By      wave.Blocker `json:"by,omitzero"` // zero: another mirror of this host
+	Lifted  bool         `json:"lifted,omitempty"`
 }
 
 // heldValues has them by path.
@@ -41,6 +41,18 @@ func (all heldValues) where(matches func(heldValue) bool) (values []mirror.Plann
 func (all heldValues) holds(p mirror.Planned) bool {
 	h, known := all[p.Path]
 	return known && !h.Lifted && h.Version == p.Version.String()
+}
+
+// refusalOf returns the refusal of a change that consists of held values; false if it has others.
+func (all heldValues) refusalOf(change []mirror.Planned) (by wave.Blocker, refused bool) {
+	for _, p := range change {
+		if !all.holds(p) {
+			return by, false
+		}
+		by = all[p.Path].By
+		by.Path, by.Earlier = p.Path, false
+	}
+	return by, by.Refused
 }
 
 // heldAside returns what the second gate of this mirror has held. Nobody may change it.
@@ -65,6 +77,7 @@ func (g *waveGate) changeHolds(fn func(heldValues)) {
 // noteHolds takes in the decision of either gate. Like the mirror, it holds the write of the culprit, or all if that is not known.
 func (g *waveGate) noteHolds(about []mirror.Planned, d decision) {
 	culprit, known := versionsOf(about)[d.Culprit]
+	d.heldBy.Silent = 0 // it grows with each look
 	g.changeHolds(func(all heldValues) {
 		for _, p := range about {
 			blamed := !known || p.Version.Write == culprit.Write
@@ -91,7 +104,8 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 	}
 	byHost := map[wave.ID][]mirror.Planned{}
 	for _, p := range held.where(func(h heldValue) bool { return !h.Lifted }) {
-		byHost[held[p.Path].By] = append(byHost[held[p.Path].By], p)
+		id := held[p.Path].By.Host
+		byHost[id] = append(byHost[id], p)
 	}
 	var free []mirror.Planned
 	for id, values := range byHost {

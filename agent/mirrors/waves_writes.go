@@ -30,9 +30,9 @@ const heldByAbsent = "another mirror of this host lacks a stopped part of the wr
 // claim is what one gate holds back by its own decision.
 type claim struct {
 	writes writeSet
-	ready  bool    // its waves would let them through
-	held   string  // why it will not, without names of files; empty: it waits or is ready
-	by     wave.ID // with held: see heldValue.By
+	ready  bool         // its waves would let them through
+	held   string       // why it will not, without names of files; empty: it waits or is ready
+	by     wave.Blocker // with held: see heldValue.By
 	at     time.Time
 }
 

@@ -329,15 +329,14 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 	stopped, values := partition(aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
 	apart, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Apart })
 	suspects, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Suspect })
+	due := s.retries.due(stopped, stop, s.retry && s.tried.aside == "")
 	switch {
 	case len(apart) > 0:
 		values = oldestWrites(apart, s.groupSize())
 	case len(suspects) > 0: // with later ones, a bad one would be loaded once more
 		values = suspects
-	case len(values) == 0 && s.retry && s.tried.aside == "":
-		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
-		values, _ = oneWrite(values, s.retries)
-		s.retries++
+	case len(values) == 0:
+		values, _ = oneWrite(due, 0)
 		return values, true
 	}
 	return values, false
@@ -385,6 +384,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 		return false, nil
 	}
 	s.tried.aside = s.digestChange(values)
+	s.retries.tried(values)
 	st, ok, err := s.asideStep(ctx, all, duties, values)
 	if err != nil || !ok {
 		return false, err

@@ -16,7 +16,7 @@ import (
 // turnTakes is how long a change needs to get its turn if no other host is in the way.
 const turnTakes = 3 * time.Second
 
-// valueSet has steps of values, by the source's paths. Nobody changes the map.
+// valueSet has steps of values, by the source's paths. Nobody changes one that is shared.
 type valueSet map[string]Planned
 
 func setOf(some []difference) valueSet {

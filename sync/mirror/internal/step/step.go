@@ -118,7 +118,7 @@ type Stepper struct {
 	refusedNow map[string]bool    // digests of the states that were refused in this pass
 	unwritten  map[Planned]string // see returnTurn
 	group      int                // see groupSize
-	retries    int                // of values that are set aside, see nextAside
+	retries    asideRetries
 }
 
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
