@@ -112,9 +112,7 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 		switch {
 		case id == wave.ID{}:
 			free = append(free, slices.DeleteFunc(values, g.claims.holds)...)
-		case !hosts[id].Member:
-			free = append(free, values...)
-		default:
+		case hosts[id].Member: // like any refusal, that of a past member stands
 			free = append(free, g.passedAt(ctx, hosts[id].Peer, values)...)
 		}
 	}
@@ -126,23 +124,16 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 	})
 }
 
-// passedAt returns those of some values that a host has passed, or will never try.
+// passedAt returns those of some values that a host has passed.
 func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values []mirror.Planned) (passed []mirror.Planned) {
 	rights := g.Store.Policy()
-	var readable []mirror.Planned
-	for _, p := range values {
-		if rights.MayReadPath(host, p.Path) {
-			readable = append(readable, p)
-		} else {
-			passed = append(passed, p)
-		}
-	}
+	readable := slices.DeleteFunc(values, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 	for page := range slices.Chunk(readable, wavesPaths) {
-		answer, noMirror, err := g.askPage(ctx, host, page)
+		answer, _, err := g.askPage(ctx, host, page)
 		if err != nil {
 			break
 		}
-		all := noMirror || (answer.Kind == wave.Healthy && !answer.Partial) // an earlier release names no paths
+		all := answer.Kind == wave.Healthy && !answer.Partial // an earlier release names no paths
 		for _, p := range page {
 			if all || slices.Contains(answer.passed, p.Path) {
 				passed = append(passed, p)

@@ -90,3 +90,54 @@ func TestG14_RefusalOfABackendOutlivesItsHostAndTheChangeBeforeIt(t *testing.T) 
 		w.wantStatus(w.hosts[2], w.hosts[2].state(), "site=better")
 	}, checkers...)
 }
+
+func TestG14_RestOfARefusedBatchGetsAnotherTry(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := behindBadSite(w)
+		right, wrong := putOp("right", "up"), putOp("wrong", "bad")
+		right.Expires, wrong.Expires = time.Now().Add(time.Hour), time.Now().Add(time.Hour)
+		write(w.t, w.store, right, wrong)
+		d.pass(simSettle / 2)
+		w.register("wrong", "")
+		d.pass(simSettle)
+		d.wantEverywhere("right=up")
+		w.wantBadOn(1)
+		w.wantLoaded("wrong=bad", 1)
+	}, balancers[0], balancers[3])
+}
+
+func TestG14_NewBackendsPostponeNoRetry(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := behindBadSite(w)
+		accept := w.refuseStarting(w.hosts[0])
+		w.register("early", "starts")
+		d.pass(simSettle / 2)
+		for i := range 50 {
+			w.register("restless", w.next("up"))
+			d.pass(1900 * time.Millisecond) // less than a probe
+			if i == 2 {
+				accept()
+			}
+		}
+		w.wantStatus(w.hosts[0], w.hosts[0].state(), "early=starts")
+	}, hostKind{template: true, check: true, rollback: true, probe: true})
+}
+
+func TestG14_ServiceThatRecoversTakesAllItsBackends(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := behindBadSite(w)
+		w.makeIll(w.hosts[2])
+		for i := range 4 {
+			w.register(fmt.Sprint("late", i), "up")
+			d.pass(simSettle / 2)
+		}
+		w.must(os.Remove(filepath.Join(w.hosts[2].top, "ill")))
+		d.pass(2 * simSettle)
+		for i := range 4 {
+			d.wantEverywhere(fmt.Sprintf("late%d=up", i))
+		}
+	}, hostKind{template: true, rollback: true})
+}

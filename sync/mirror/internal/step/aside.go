@@ -189,6 +189,7 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 	}
 	stopped, aside := separate(all.differences, stop)
 	s.liftHolds(stop, aside)
+	reopenRests(stop, all.differences)
 	if len(stopped) == 0 {
 		stop, all.inherited = s.succeed(stop, aside)
 		stopped, aside = separate(all.differences, stop)
@@ -217,21 +218,6 @@ func (s *Stepper) reduce(ctx context.Context, all *parts, change, aside []differ
 	}
 	all.differences, all.aside = change, aside
 	return true, nil
-}
-
-// liftHolds takes the writes out of a stop that no other host stops any more.
-func (s *Stepper) liftHolds(stop journal.Stop, aside []difference) {
-	held, _ := partition(aside, func(d difference) bool { return stop.Values[d.Path].Held != "" })
-	lifted, others := partition(held, func(d difference) bool { return s.o.Gate.isLifted(d.Planned) })
-	stays := map[record.ID]bool{}
-	for _, v := range writesOf(others) {
-		stays[v.Write] = true
-	}
-	for _, d := range lifted {
-		if !stays[d.by.Write] {
-			delete(stop.Values, d.Path)
-		}
-	}
 }
 
 // succeed returns the stop after the stopped change has gone, and the refusal that it inherits. The oldest write that was stopped on its
@@ -335,7 +321,7 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 		values = oldestWrites(apart, s.groupSize())
 	case len(suspects) > 0: // with later ones, a bad one would be loaded once more
 		values = suspects
-	case len(values) == 0:
+	case len(values) == 0, len(due) > 0 && s.retries.isNext:
 		values, _ = oneWrite(due, 0)
 		return values, true
 	}
@@ -384,7 +370,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 		return false, nil
 	}
 	s.tried.aside = s.digestChange(values)
-	s.retries.tried(values)
+	s.retries.tried(values, retry)
 	st, ok, err := s.asideStep(ctx, all, duties, values)
 	if err != nil || !ok {
 		return false, err
@@ -392,6 +378,9 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
 		if err := s.applyPart(ctx, p, st); err != nil || s.refusal == "" {
 			s.group = len(all.aside)
+			if !s.failsAny(st.items) {
+				s.retries.passed(s.o.Journal.Stop().Values[values[0].Path].Refusal)
+			}
 			return true, err
 		}
 	}

@@ -161,8 +161,10 @@ func (s *Stepper) Refused() bool { return s.refusal != "" }
 func (s *Stepper) Forced() bool { return s.step.forced }
 
 // Incomplete reports whether some files of the step under way cannot be written, so that commands see another state.
-func (s *Stepper) Incomplete() bool {
-	return slices.ContainsFunc(s.step.items, func(i plan.Item) bool { return s.o.Dir.Failure(i.Path) != "" })
+func (s *Stepper) Incomplete() bool { return s.failsAny(s.step.items) }
+
+func (s *Stepper) failsAny(items []plan.Item) bool {
+	return slices.ContainsFunc(items, func(i plan.Item) bool { return s.o.Dir.Failure(i.Path) != "" })
 }
 
 // InTurn reports whether the step that is under way has a change that has waited for its turn.
