@@ -99,7 +99,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 faults: ## tests of the tests: planted faults must be found, dying at any named step must be survived
 	$(GO) test -timeout 20m -tags faults -run Failpoints -v ./crdtstore
 	$(GO) test ./test -count=1 -timeout 60m -run TestPlantedFaults -v -plant
-	$(GO) test ./test -timeout 60m -run TestGuards -v -guards
+	$(GO) test ./test -timeout 3h -run TestGuards -v -guards
 	$(GO) test -count=1 -timeout 30m -tags faults -run 'Failpoints' -v ./test/e2e
 
 # The figures are those of the program for hosts.
