@@ -91,7 +91,7 @@ func (g *waveGate) noteHolds(about []mirror.Planned, d decision) {
 	})
 }
 
-// reviewHolds lifts the holds whose reason has ended, and forgets those of values that are gone. It is a part of the second gate's look.
+// reviewHolds lifts the holds whose reason has ended, and forgets values that are gone. The second gate calls it in each look.
 func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
 	held := g.heldAside()
 	if len(held) == 0 || time.Since(g.reviewed) < wave.AskHeld || g.cannotAsk() != "" {
@@ -112,7 +112,7 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 		switch {
 		case id == wave.ID{}:
 			free = append(free, slices.DeleteFunc(values, g.claims.holds)...)
-		case hosts[id].Member: // like any refusal, that of a past member stands
+		case hosts[id].Member: // a refusal stands after its host has left
 			free = append(free, g.passedAt(ctx, hosts[id].Peer, values)...)
 		}
 	}
@@ -124,7 +124,7 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 	})
 }
 
-// passedAt returns those of some values that a host has passed.
+// passedAt asks a host about values, and returns the ones that it has passed.
 func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values []mirror.Planned) (passed []mirror.Planned) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(values, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })

@@ -17,7 +17,7 @@ type asideRetries struct {
 	recovers bool // the service has loaded what it refused before, so another round follows at once
 }
 
-// due returns those of the stopped values that the round has yet to try. With mayBegin, a new round follows one that has ended.
+// due returns the stopped values that the round has yet to try. With mayBegin, a new round follows one that has ended.
 func (r *asideRetries) due(stopped []difference, stop journal.Stop, mayBegin bool) []difference {
 	retried, _ := partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
 	due, _ := partition(retried, func(d difference) bool { return r.left.has(d.Planned) })
