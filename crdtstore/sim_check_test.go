@@ -60,7 +60,7 @@ func (n *simNode) acknowledged(w *simWrite, r apply.Written) {
 	made := m.writes[r.Version.Write]
 	for i, op := range w.ops {
 		e := m.entries[made.Slots[i].Entry]
-		if e == nil || e.Path != op.Path || !bytes.Equal(e.Value, entryValue(op.Value)) && op.Expires.IsZero() || m.pathOf(&made.Slots[i]) != op.Path {
+		if e == nil || e.Path != op.Path || !bytes.Equal(e.Value, n.sim.entryValue(op.Value)) && op.Expires.IsZero() || m.pathOf(&made.Slots[i]) != op.Path {
 			n.sim.failf("%s stored something else than %s: %v", n.name, op.Path, e)
 		}
 		v := r.Version
@@ -177,7 +177,7 @@ func (n *simNode) checkList(r simRights) {
 		author := m.number(w.Author)
 		e, value := m.entries[slot.Entry], n.content(&item)
 		switch {
-		case m.pathOf(slot) != item.Path || item.Author != w.Author || item.Entry != slot.Entry || e == nil || !bytes.Equal(entryValue(value), e.Value):
+		case m.pathOf(slot) != item.Path || item.Author != w.Author || item.Entry != slot.Entry || e == nil || !bytes.Equal(n.sim.entryValue(value), e.Value):
 			n.sim.failf("%s shows something else at %s than %s says", n.name, item.Path, item.Version)
 		case !m.allowed(r, author, item.Path, item.Version):
 			n.sim.failf("G6: %s shows %s at %s, whose author n%d may not write there", n.name, item.Version, item.Path, author)

@@ -90,10 +90,14 @@ func (n *simNode) content(i *Item) []byte {
 	return value
 }
 
-// entryValue is what the entry of a value holds: the value, or its chunk list.
-func entryValue(value []byte) []byte {
+// entryValue is what the entry of a value holds: the value, or its chunk list. Hosts are checked after every turn, so each
+// value is hashed only once.
+func (s *sim) entryValue(value []byte) []byte {
 	if len(value) <= record.MaxInlineValue {
 		return value
+	}
+	if list, known := s.chunkLists[string(value)]; known {
+		return list
 	}
 	list := record.ChunkList{Size: uint64(len(value))}
 	for rest := value; len(rest) > 0; {
@@ -101,5 +105,7 @@ func entryValue(value []byte) []byte {
 		list.Chunks = append(list.Chunks, record.ChunkID(rest[:k]))
 		rest = rest[k:]
 	}
-	return list.Encode()
+	encoded := list.Encode()
+	s.chunkLists[string(value)] = encoded
+	return encoded
 }

@@ -124,6 +124,7 @@ type sim struct {
 	healing    bool
 	fetches    map[int]bool
 	parsed     map[string]*acl.Signed // policy texts, nil for those that count nothing
+	chunkLists map[string][]byte      // by large value
 	policy     *simPolicy             // newest
 	trace      hash.Hash
 	lines      []string
@@ -148,7 +149,10 @@ func (s *sim) has(f simFault) bool { return s.faults&f != 0 && !s.healing }
 func (s *sim) chance(n int) bool { return s.rand.IntN(n) == 0 }
 
 func newSim(c simConfig) *sim {
-	s := &sim{simConfig: c, rand: rand.New(rand.NewPCG(c.seed, 11)), now: 1_790_000_000_000, evil: -1, invited: -1, trace: sha256.New(), fetches: map[int]bool{}, parsed: map[string]*acl.Signed{}}
+	s := &sim{
+		simConfig: c, rand: rand.New(rand.NewPCG(c.seed, 11)), now: 1_790_000_000_000, evil: -1, invited: -1, trace: sha256.New(),
+		fetches: map[int]bool{}, parsed: map[string]*acl.Signed{}, chunkLists: map[string][]byte{},
+	}
 	s.genesis = record.Genesis{Nonce: sha256.Sum256([]byte("simulation")), Admins: []record.PublicKey{record.KeyOf(testKey("admin"))}}
 	s.network = s.genesis.ID()
 	m := &simModel{
