@@ -21,6 +21,8 @@ race ?=
 # library, without inlining. GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
 quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false)
 demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
+# Compiler, linker and tests take more memory and less time. The hosts of test/process do not inherit this.
+demo test test-all system: export GOGC ?= 400
 
 # The race detector needs cgo; the programs that tests build keep the setting of the environment. It does not watch the arithmetic
 # of signatures and handshakes, which shares nothing between goroutines and would be much of its work.
@@ -42,7 +44,7 @@ help: ## list the targets
 
 demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
 	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
-	@test/demo.sh bin/syncagent
+	@env -u GOGC test/demo.sh bin/syncagent
 
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
 test: ## the quick tests of all packages, or of PACKAGES; race=-race adds the race detector
