@@ -7,11 +7,13 @@ import (
 
 	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/testslow"
 )
 
 // TestRefusedCertificateIsSaid holds that a client whose certificate is refused is told so, however quickly the agent
 // closes the connection, and never that there is no agent.
 func TestRefusedCertificateIsSaid(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	a := newTLSAgent(t)
 	stranger := a.dir + "/stranger.key"

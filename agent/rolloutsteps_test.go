@@ -231,6 +231,7 @@ func TestRolloutNamesHostsWithoutTheChange(t *testing.T) {
 // TestG13_AnotherHostContinues holds that a rollout whose driver left stays where it is, also over restarts of the agents, and that
 // another host can take the next steps.
 func TestG13_AnotherHostContinues(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	agents := rolloutFleet(t, 3)
 	if err := agents[0].put("/certs/a", "old"); err != nil {

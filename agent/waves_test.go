@@ -20,6 +20,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/mirrors"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )
 
@@ -89,6 +90,7 @@ func TestG14_PlainPutReachesOneHostFirst(t *testing.T) {
 }
 
 func TestG14_ProbeStopsAChangeAtTheFirstHost(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	agents := wavesFleet(t, 3, func(_ int, m *agent.MirrorConfig) {
 		m.Probe = []string{"/bin/sh", "-c", `! grep -s 500 "$SYNCAGENT_DIR/a"`}
@@ -128,6 +130,7 @@ func stoppedAtOneHost(t *testing.T, agents []*testAgent) (first *testAgent, othe
 
 // A host that has the file without having run anything for it is not the first host.
 func TestG14_HostThatTriedNothingCountsForNothing(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	agents := wavesFleet(t, 5, func(i int, m *agent.MirrorConfig) {
 		switch i {
@@ -148,6 +151,7 @@ func TestG14_HostThatTriedNothingCountsForNothing(t *testing.T) {
 // The hosts that hold a change back say which file, host and step stopped it, and what the check printed only if they may. They keep
 // holding it when that host is off and they start again, and do not wait for it with the repair.
 func TestG14_StoppedChangeOutlivesItsHost(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for name, share := range map[string]bool{"output stays": false, "output is shared": true} {
 		t.Run(name, func(t *testing.T) {

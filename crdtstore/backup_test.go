@@ -128,6 +128,7 @@ func TestG1_BackupComesBackElsewhere(t *testing.T) {
 }
 
 func TestG7_BackupHoldsWhatItsReaderMayRead(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	n := newTestNet(t, 2)
 	a := storeToBackUp(n)

@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
@@ -145,6 +146,7 @@ func TestStalledPeerIsPassedBy(t *testing.T) {
 }
 
 func TestSlowReplicaHoldsTheSenderBack(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	ka, kb := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}

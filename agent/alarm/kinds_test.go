@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/certs"
 	"syncagent/agent/server/listen"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/testslow"
 	"syncagent/p2p"
 )
 
@@ -27,6 +28,7 @@ func TestReleasedConstantsAreCodes(t *testing.T) {
 
 // TestAlarmsHaveAKind holds that the program raises alarms by the rows of the table, and that it uses each row.
 func TestAlarmsHaveAKind(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	root := os.DirFS("../..")
 	row := regexp.MustCompile(`alarmcode\.(\w+)`)

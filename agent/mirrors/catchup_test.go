@@ -6,11 +6,13 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 	"syncagent/p2p"
 )
 
 // catchUp ends with the first sync, and without one when it has to.
 func TestCatchUp(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	two := []record.PublicKey{{1}, {2}}
 	synced := p2p.PeerStatus{Member: true, LastSync: time.Unix(1, 0)}

@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
+	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )
 
@@ -101,6 +102,7 @@ func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 }
 
 func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := worldOf(t, 1, nil)

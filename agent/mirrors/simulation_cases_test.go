@@ -128,6 +128,7 @@ func TestG14_RepairWaitsForNoStoppedService(t *testing.T) {
 }
 
 func TestConfirmationTakesAChangePastCheckAndRollback(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.settle(map[string]string{"site": "bad"})
@@ -160,6 +161,7 @@ func TestG14_FirstHostOfAnEarlierRelease(t *testing.T) {
 
 // Services keep running while their agent is upgraded.
 func TestG14_ServicesOfAnEarlierRelease(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		for _, h := range w.hosts {
 			h.oldService = true
@@ -280,6 +282,7 @@ func TestG14_OtherMirrorLeavesTheGenerationOfATrial(t *testing.T) {
 
 // Files have real times here, so the backup is decades old when the host returns.
 func TestG14_TrialThatWasInterruptedLongAgoIsRolledBack(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.boot(w.hosts[0]) // alone, so that its mirror starts well after its agent
 		time.Sleep(simSettle / 4)
@@ -296,6 +299,7 @@ func TestG14_TrialThatWasInterruptedLongAgoIsRolledBack(t *testing.T) {
 
 // A change that is tried again keeps its turn, so after the start the mirror finds the bad file in place.
 func TestG14_BadFileWhoseBackupIsLostDoesNotPass(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		h := w.hosts[0]
@@ -319,6 +323,7 @@ func TestG14_BadFileWhoseBackupIsLostDoesNotPass(t *testing.T) {
 }
 
 func TestG14_NewFirstHostLeavesTheNextTryToTheOldOne(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.hosts = append(w.hosts[1:], w.hosts[0])
 		w.stopBadSite()
@@ -331,6 +336,7 @@ func TestG14_NewFirstHostLeavesTheNextTryToTheOldOne(t *testing.T) {
 }
 
 func TestG14_NewHostHoldsWhileNobodySaysWhatItRuns(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.hosts[2].hostKind = hostKind{idle: true}
 		good, late := w.stopBadSite(), w.hosts[3]
@@ -385,6 +391,7 @@ func (w *world) until(reached func() bool) {
 }
 
 func TestG14_BadChangeRightAfterARepairStaysOnTheFirstHost(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		for range 3 {
@@ -423,6 +430,7 @@ func TestG14_HostThatCannotWriteAFileStopsNobody(t *testing.T) {
 
 // A host that missed a good value asks about both. The template must not conclude that it has been failing since that one.
 func TestG14_TemplateBlamesNoValueThatItsFileHas(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		second, late := w.hosts[1], w.hosts[2]

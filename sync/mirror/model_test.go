@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 )
 
 // model is a deliberately simple idea of what a mirror may do to a directory.
@@ -143,6 +144,7 @@ func (m *model) check() error {
 }
 
 func TestModel_HaveBecomesWantAndForeignFilesStay(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	seed := testseed.For(t)
 	for run := range 10 * *rounds {

@@ -107,6 +107,7 @@ func collect(t testing.TB, loop string, n int) {
 
 // Collecting entries must not measure all earlier ones at each step.
 func TestCollectingIsLinear(t *testing.T) {
+	testslow.Mark(t)
 	for name, loop := range collecting {
 		small, large := allocatedBy(func() { collect(t, loop, 300) }), allocatedBy(func() { collect(t, loop, 3000) })
 		if large > 15*small {
