@@ -18,11 +18,11 @@ sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*
 race ?=
 
 # On a fresh machine, compiling takes longer than the tests. It takes a quarter less without debug information and, outside the standard
-# library, without inlining. GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
-quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+# library, without inlining. Compiler and linker also collect their garbage less often.
+# GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
+quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false '-toolexec=env GOGC=400')
 demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
-# Compiler, linker and tests take more memory and less time. The hosts of test/process do not inherit this.
-demo test test-all system: export GOGC ?= 400
+demo test test-all system: export CGO_ENABLED ?= 0
 
 # The race detector needs cgo; the programs that tests build keep the setting of the environment. It does not watch the arithmetic
 # of signatures and handshakes, which shares nothing between goroutines and would be much of its work.
@@ -44,18 +44,22 @@ help: ## list the targets
 
 demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
 	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
-	@env -u GOGC test/demo.sh bin/syncagent
+	@test/demo.sh bin/syncagent
+
+# `make test` leaves these packages to `make system`. Each links most of the program again, which takes seconds before its first test
+# starts. The scripts of cmd/syncagent stay in `make test`, and run the commands against whole agents.
+system = ./test/*/ ./agent ./agent/client/... ./cmd/syncagent/internal/...
 
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
-test: ## the quick tests of all packages, or of PACKAGES; race=-race adds the race detector
-	$(gotest) -short $(or $(PACKAGES),$$($(GO) list ./... | grep -v /test/))
+test: ## the quick tests, or those of PACKAGES; race=-race adds the race detector
+	$(gotest) -short $(or $(PACKAGES),$$($(GO) list ./... | grep -vxF "$$($(GO) list $(system))"))
 
 # Go cannot see that a change concerns a test which builds the program itself, so these two always run.
 test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`
-	$(gotest) -shuffle=on -tags browser ./...
+	$(gotest) -shuffle=on -tags browser $(or $(PACKAGES),./...)
 
-system: ## the tests below test/, mostly of whole agents
-	$(gotest) -shuffle=on ./test/*/
+system: ## the tests of whole agents, of the client and of the packages of commands
+	$(gotest) -shuffle=on $(system)
 
 hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root); TESTFLAGS=-long adds the longest
 	$(GO) test ./test/hosts -count=1 -timeout 40m -v $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
@@ -74,12 +78,12 @@ fuzz: ## every fuzz target for FUZZTIME (10m)
 	@test/fuzz.sh $(FUZZTIME)
 
 simulate: ## simulations and other tests of many cases with all of them; `make test-all` runs a sample
-	$(GO) test -timeout 30m ./crdtstore -long
-	$(GO) test ./crdtstore/internal/apply -seeds=300
-	$(GO) test ./agent/client/datastore -skip 'Suite////Combinations' -long # these would take two minutes more
-	$(GO) test ./sync/template -run NoFunction -calls=20
-	$(GO) test -timeout 30m ./test/e2e -run '^Test(G1_Kill9|G5_Batch|G10_GarbageOnStreams|G11_CatchUp)' -long
-	$(GO) test -timeout 30m ./sync/mirror -run '^TestG8_G9_CrashAtEveryOperation$$' -mirror.every=1
+	$(GO) test $(TESTFLAGS) -timeout 30m ./crdtstore -long
+	$(GO) test $(TESTFLAGS) ./crdtstore/internal/apply -seeds=300
+	$(GO) test $(TESTFLAGS) ./agent/client/datastore -skip 'Suite////Combinations' -long # these would take two minutes more
+	$(GO) test $(TESTFLAGS) ./sync/template -run NoFunction -calls=20
+	$(GO) test $(TESTFLAGS) -timeout 30m ./test/e2e -run '^Test(G1_Kill9|G5_Batch|G10_GarbageOnStreams|G11_CatchUp)' -long
+	$(GO) test $(TESTFLAGS) -timeout 30m ./sync/mirror -run '^TestG8_G9_CrashAtEveryOperation$$' -mirror.every=1
 
 chaos: export SYNCAGENT_TEST_SEED ?= random
 chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS (40) of faults for real processes (root)
