@@ -61,7 +61,7 @@ func TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly(t *testing.T) {
 	rb := newFake(kb, nil)
 	b := start(t, "b", rb, Options{})
 	a := start(t, "a", newFake(ka, policy), Options{Bootstrap: b.node.Addrs()})
-	start(t, "c", newFake(kc, policy), Options{Bootstrap: a.node.Addrs()})
+	c := start(t, "c", newFake(kc, policy), Options{Bootstrap: a.node.Addrs()})
 	// b pins a, too, and so does not refuse it.
 	if err := b.node.SetBootstrap(a.node.Addrs()); err != nil {
 		t.Fatal(err)
@@ -85,8 +85,11 @@ func TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly(t *testing.T) {
 	}
 	topic, sub := subscribe(t, x, a)
 	eventually(t, func() bool { return len(topic.ListPeers()) > 0 }, "the pinned peer sees a's subscription")
+	// One after the other: a may not have read the subscription of x yet, and shows nobody when it has.
 	for i := range 20 {
-		a.publish([]byte("v"), fmt.Sprintf("/secret/%d", i))
+		path := fmt.Sprint("/secret/", i)
+		a.publish([]byte("v"), path)
+		eventually(t, func() bool { return c.holds(path) != 0 }, "the member gets %s", path)
 	}
 	hostile := newFake(kb, nil)
 	m := pack([]record.Outgoing{hostile.put([]byte("v"), "/bad")}, &fakePolicy{})[0]
