@@ -72,11 +72,12 @@ func (s Set) withSignatures(i int, offered []acl.Signature) (Set, Change) {
 	merged := *s.texts[i]
 	merged.Signatures = slices.Clone(merged.Signatures)
 	for _, sig := range offered {
+		if slices.ContainsFunc(merged.Signatures, func(o acl.Signature) bool { return o.Admin == sig.Admin }) {
+			continue
+		}
 		one := merged
 		one.Signatures = []acl.Signature{sig}
-		_, good := one.SignedBy(s.network, s.admins.Keys())
-		known := slices.ContainsFunc(merged.Signatures, func(o acl.Signature) bool { return o.Admin == sig.Admin })
-		if good && !known {
+		if _, good := one.SignedBy(s.network, s.admins.Keys()); good {
 			merged.Signatures = append(merged.Signatures, sig)
 		}
 	}
