@@ -82,7 +82,7 @@ func start(t *testing.T, count int) map[string]*host {
 	return hosts
 }
 
-// install makes the files of a host, boots it, and installs the package there.
+// install makes the files of a host, and boots it.
 func (h *host) install() error {
 	err := inLab(`mkdir -p "$1/upper/etc/systemd/network" "$1/upper/var" "$1/work" "$1/root"
 cd "$1/upper/etc"
@@ -91,18 +91,11 @@ echo "$2" >hostname
 { echo 127.0.0.1 localhost; for i in 1 2 3 4 5 6 7 8 9; do echo "10.77.0.$i web$i"; done; } >hosts
 echo nameserver 10.77.0.53 >resolv.conf # which does not answer
 printf '[Match]\nName=host0\n[Network]\nAddress=10.77.0.%s/24\n' "${2#web}" >systemd/network/10-host0.network
-mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/upper,workdir=$1/work" "$1/root"
-cp "$4" "$1/root/root/syncagent.deb"`, h.dir, h.name, base, *deb)
-	if err == nil {
-		err = h.boot()
-	}
+mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/upper,workdir=$1/work" "$1/root"`, h.dir, h.name, base)
 	if err != nil {
 		return err
 	}
-	if out, err := h.run("dpkg -i syncagent.deb"); err != nil {
-		return fmt.Errorf("%s: install the package: %w\n%s", h.name, err, out)
-	}
-	return nil
+	return h.boot()
 }
 
 // boot starts the host, which must be down, and returns when all its services have started.

@@ -34,7 +34,7 @@ var (
 const packages = "systemd,systemd-sysv,dbus,iproute2,procps,nginx-light,haproxy,cron,openssl,curl,ca-certificates,less," +
 	"certbot,python3-acme,python3-cffi-backend,dehydrated,lego,pebble"
 
-// base is the directory with the system that all hosts begin with. It is empty if none can be started.
+// base has the layers of the system that all hosts begin with, as an overlay mount names them. It is empty if none can be started.
 var base = os.Getenv("HOSTS_BASE")
 
 func TestMain(m *testing.M) {
@@ -135,10 +135,14 @@ func runApart() error {
 	if err != nil {
 		return err
 	}
+	layer, err := installed(plain, system, scratch)
+	if err != nil {
+		return err
+	}
 	var tests errgroup.Group
 	tests.SetLimit(*atOnce)
 	for name := range strings.FieldsSeq(string(names)) {
-		tests.Go(func() error { return inNamespaces(name, system, plain) })
+		tests.Go(func() error { return inNamespaces(name, layer+":"+system) })
 	}
 	return tests.Wait()
 }
@@ -152,13 +156,38 @@ func uncompressed(pkg, scratch string) (string, error) {
 	return filepath.Join(scratch, "syncagent.deb"), nil
 }
 
+// installed returns a layer over the system in which the package is installed, as in the image of a machine. The tests of the
+// installation purge it, and install /root/syncagent.deb on the running host.
+//
+// The layer also masks what no host uses and each would pay for: logins, the timers of apt, and the generators for disks, terminals
+// and init scripts, which run at every daemon-reload.
+func installed(pkg, system, scratch string) (string, error) {
+	layer := filepath.Join(scratch, "installed")
+	cmd := exec.Command("unshare", "--mount", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
+mkdir -m 755 /mnt/upper /mnt/work /mnt/root
+mount -t overlay overlay -o "lowerdir=$2,upperdir=/mnt/upper,workdir=/mnt/work" /mnt/root
+cp "$1" /mnt/root/root/syncagent.deb
+env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot /mnt/root sh -ec '
+	dpkg -i /root/syncagent.deb
+	systemctl mask systemd-logind.service getty.target e2scrub_reap.service apt-daily.timer apt-daily-upgrade.timer
+	mkdir /etc/systemd/system-generators
+	for generator in /lib/systemd/system-generators/*; do
+		ln -s /dev/null "/etc/systemd/system-generators/${generator##*/}"
+	done'
+cp -a /mnt/upper "$3"`, "sh", pkg, system, layer)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install %s: %w: %s", pkg, err, out)
+	}
+	return layer, nil
+}
+
 // inNamespaces runs one test where it has its own processes, mounts and network. They end with it.
-func inNamespaces(test, system, pkg string) error {
+func inNamespaces(test, layers string) error {
 	group := fmt.Sprintf("syncagent-hosts-%d-%s", os.Getpid(), test)
 	defer removeGroups(group)
 	runtime.LockOSThread() // the death of this thread would count as that of the process
-	cmd := exec.Command("/proc/self/exe", slices.Concat(os.Args[1:], []string{"-test.run", "^" + test + "$", "-deb", pkg})...)
-	cmd.Env = append(os.Environ(), "HOSTS_BASE="+system, "HOSTS_GROUP="+group)
+	cmd := exec.Command("/proc/self/exe", slices.Concat(os.Args[1:], []string{"-test.run", "^" + test + "$"})...)
+	cmd.Env = append(os.Environ(), "HOSTS_BASE="+layers, "HOSTS_GROUP="+group)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	fmt.Print(string(out))
