@@ -111,7 +111,7 @@ const (
 // repeat runs a command until done.
 func repeat(ts *testscript.TestScript, command []string, done func(result) bool) {
 	deadline := time.Now().Add(patience)
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
 		r := try(ts, command)
 		if done(r) {
 			r.show()

@@ -3,7 +3,7 @@ package testslow
 
 import "testing"
 
-// Mark skips the test under -short. It is for tests that compute for a second or more, or wait for ten.
+// Mark skips the test under -short. It is for tests that compute for about a second, or wait for ten.
 func Mark(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -156,7 +156,7 @@ func plain(hosts []*host) (all []*process.Host) {
 
 // eventually waits until a condition holds and gives the last reason why it does not.
 func eventually(limit time.Duration, condition func() error) error {
-	return process.Await(limit, 20*time.Millisecond, condition)
+	return process.Await(limit, 100*time.Millisecond, condition)
 }
 
 func exitCode(err error) int {

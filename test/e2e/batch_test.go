@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"syncagent/internal/pause"
 	"syncagent/test/process"
 	"testing"
 	"time"
@@ -39,14 +40,16 @@ func TestG5_BatchIsSeenWhole(t *testing.T) {
 	tries := sample(100, 1000)
 	f := process.StartFleet(t, []string{process.Everything}, "a", "b", "c")
 	a := f.Hosts[0]
-	stop := make(chan struct{})
+	// The readers set the pace. Each batch makes later lists dearer, so a writer that runs ahead on a busy machine multiplies the work.
+	const listsPerBatch = 10
+	stop, due := make(chan struct{}), make(chan struct{}, 1)
 	var writer, readers errgroup.Group
 	writer.Go(func() error {
 		for n := 0; ; n++ {
 			select {
 			case <-stop:
 				return nil
-			default:
+			case <-due:
 			}
 			values := generation("/batch", n)
 			if n%5 == 4 {
@@ -66,6 +69,9 @@ func TestG5_BatchIsSeenWhole(t *testing.T) {
 			for n := 0; n < tries || changes[i] < 2; n++ {
 				if n >= tries && time.Now().After(end) {
 					return fmt.Errorf("%s saw %d changes in %d lists", h.Name, changes[i], n)
+				}
+				if n%listsPerBatch == 0 {
+					pause.Wake(due)
 				}
 				values, err := h.List("/batch")
 				if err == nil {

@@ -211,7 +211,7 @@ func Equal(hosts ...*Host) error {
 // Eventually waits until a condition holds.
 func Eventually(t testing.TB, condition func() error) {
 	t.Helper()
-	if err := Await(Patience, 10*time.Millisecond, condition); err != nil {
+	if err := Await(Patience, 50*time.Millisecond, condition); err != nil {
 		t.Fatalf("waited %s: %v", Patience, err)
 	}
 }
