@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/pause"
+	"syncagent/internal/timerslack"
 )
 
 var (
@@ -25,11 +26,11 @@ var (
 	awaited  sync.Map     // the IDs of children whose status a caller of Start collects
 )
 
-// Start starts a command. The caller must call wait, in place of cmd.Wait.
+// Start starts a command, with the timer slack that this process was started with. The caller must call wait, in place of cmd.Wait.
 func Start(cmd *exec.Cmd) (wait func() error, err error) {
 	starting.RLock()
 	defer starting.RUnlock()
-	if err := cmd.Start(); err != nil {
+	if err := timerslack.Original(cmd.Start); err != nil {
 		return nil, err
 	}
 	pid := cmd.Process.Pid

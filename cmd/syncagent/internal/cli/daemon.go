@@ -11,15 +11,17 @@ import (
 	"syncagent/internal/children"
 	"syncagent/internal/logpipe"
 	"syncagent/internal/printable"
+	"syncagent/internal/timerslack"
 )
 
-// BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger. Afterwards the reader of standard
-// error can neither end the process nor block it, and process 1 reaps orphans until ctx ends.
+// BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger or reading a file. Afterwards the reader
+// of standard error can neither end the process nor block it, timers wake it less often, and process 1 reaps orphans until ctx ends.
 func (env *Env) BecomeDaemon(ctx context.Context) {
 	go children.ReapOrphans(ctx)
 	if _, isFile := env.RawStderr.(*os.File); !isFile {
 		return
 	}
+	timerslack.Widen()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)
 	env.RawStderr, env.Stderr = log, printable.Writer{To: log}

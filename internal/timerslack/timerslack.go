@@ -1,0 +1,50 @@
+// Package timerslack lets the timers of a daemon end up to a millisecond late, and keeps that from its children.
+//
+// Go's monitor thread sleeps for 20 µs at a time while any goroutine runs or waits for the disk. With the kernel's default slack it
+// wakes some fifty times for each change of a file, and takes a fifth of the agent's processor time. Only a privileged process can
+// set the slack of that thread alone, so all threads get it. Waits for a disk, a socket or another thread are not timers, and end
+// as early as before.
+package timerslack
+
+import (
+	"runtime"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	kernelDefault = 50 * time.Microsecond
+	wide          = time.Millisecond
+)
+
+var widened atomic.Bool
+
+// Widen sets the slack of all threads of the process. It keeps one that the operator has set, such as TimerSlackNSec of systemd, and
+// does nothing in a program with cgo. It waits for every thread, so call it before one can hang in a file system.
+func Widen() {
+	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	if err != nil || time.Duration(slack) != kernelDefault {
+		return
+	}
+	_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(wide), 0)
+	widened.Store(errno == 0)
+}
+
+// Original calls start on a thread with the slack from before Widen. A process inherits the slack of the thread that starts it.
+func Original(start func() error) error {
+	if !widened.Load() {
+		return start()
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	setOnThread(kernelDefault)
+	defer setOnThread(wide)
+	return start()
+}
+
+func setOnThread(slack time.Duration) {
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0) // the same call has worked in Widen
+}
