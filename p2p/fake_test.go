@@ -64,6 +64,7 @@ type fakeReplica struct {
 	slow    time.Duration            // per ingest
 	line    time.Duration            // per block that is sent
 	served  int
+	ingests int
 	asked   int                    // times for blocks by digest
 	pulled  func(record.PublicKey) // called by Missing; nil: nothing
 	checked func()                 // called by Deliver; nil: nothing
@@ -225,6 +226,7 @@ func (r *fakeReplica) Ingest(_ context.Context, from record.PublicKey, parcels [
 	var got record.Ingested
 	r.mu.Lock()
 	r.seen[from] += len(parcels)
+	r.ingests++
 	slow := r.slow
 	for _, p := range parcels {
 		for _, raw := range p.Entries {
@@ -430,6 +432,12 @@ func (r *fakeReplica) blockCount() int {
 }
 
 // holds returns the number of held entries below a prefix.
+func (r *fakeReplica) ingestCount() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.ingests
+}
+
 func (r *fakeReplica) holds(prefix string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

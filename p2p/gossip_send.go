@@ -23,12 +23,13 @@ const (
 
 // The pace of own messages: a burst is sent at once, then so many a second in the whole network, divided by the number of
 // agents that publish. What waits is joined into one message, which costs its receivers one wake-up and one commit, and lets them
-// verify its signatures together. PaceMost delays a block of a single busy agent by 2 ms at most.
+// verify its signatures together. PaceMost delays a block of a single busy agent by 4 ms at most, which is about the time that it
+// needs to reach a watch on another host.
 const (
 	paceBurst = 32
 	paceTotal = 2000
 	paceLeast = 50
-	paceMost  = 500
+	paceMost  = 250
 )
 
 // busyWithin is the time between two blocks, of any agent, below which the network counts as busy. Members then send their digests
@@ -119,7 +120,8 @@ func (br *broadcaster) publish(o record.Outgoing) {
 func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic, dropRemoved func(context.Context)) {
 	sent := rate.NewLimiter(paceMost, paceBurst)
 	var serial uint64
-	for br.outbox.ready.Wait(ctx) {
+	// The queue is taken after the wait for its first message, so that blocks which come meanwhile need not wait for the next one.
+	for br.outbox.ready.Wait(ctx) && sent.Wait(ctx) == nil {
 		quiet := br.syncer.quietFor()
 		br.syncer.noteBlocks()
 		queue := br.outbox.take()
@@ -136,8 +138,8 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic, dropRemoved
 			continue // gossip would hold for seconds what nobody receives
 		}
 		sent.SetLimit(br.pace(rights))
-		for _, message := range pack(queue, rights) {
-			if sent.Wait(ctx) != nil {
+		for i, message := range pack(queue, rights) {
+			if i > 0 && sent.Wait(ctx) != nil {
 				return
 			}
 			if !br.needsForwarding(rights, quiet) {

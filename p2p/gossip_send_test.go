@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -56,6 +57,34 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	if got := br.pace(all); got != paceTotal/39 {
 		t.Errorf("one of 20 in the connected half of a network: %v", got)
 	}
+}
+
+// A busy writer's blocks share messages, and none waits for longer than the time between two messages.
+func TestBusyWriterIsPacedButNotDelayedTwice(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		const (
+			blocks  = 400
+			apart   = time.Millisecond
+			latency = time.Millisecond // of the simulated line
+			behind  = int((time.Second/paceMost + latency) / apart)
+		)
+		hs := cluster(t, 2)
+		writer, reader := hs[0], hs[1]
+		time.Sleep(5 * time.Second) // gossip has found the peer
+		before, ingests := reader.blockCount(), reader.ingestCount()
+		for written := 1; written <= blocks; written++ {
+			writer.publish([]byte("v"), "/busy")
+			time.Sleep(apart)
+			synctest.Wait()
+			if lacks := before + written - reader.blockCount(); lacks > behind {
+				t.Fatalf("after %d blocks the reader lacks %d, want at most %d", written, lacks, behind)
+			}
+		}
+		most := paceBurst + int(blocks*apart*paceMost/time.Second) + 1
+		if got := reader.ingestCount() - ingests; got > most {
+			t.Errorf("%d blocks came in %d deliveries, want at most %d", blocks, got, most)
+		}
+	})
 }
 
 func TestSplitKeepsMessagesWithinTheLimit(t *testing.T) {
