@@ -45,9 +45,10 @@ func runPage(wanted *regexp.Regexp) error {
 	for i := range stages {
 		stages[i].jobs = slices.DeleteFunc(stages[i].jobs, func(j job) bool { return !wanted.MatchString(j.name) })
 	}
+	before := readTicks()
 	err := s.run(ctx, stages, *repeat, *within)
 	r := s.medians()
-	figures := r.machine() + s.roundsText() + gapsText(s.gaps) + r.tables(fullSizes())
+	figures := r.machine() + s.roundsText() + stolenText(before, readTicks()) + gapsText(s.gaps) + r.tables(fullSizes())
 	fmt.Printf("%s\n%s", figures, r.verdicts(goals))
 	if *write && ctx.Err() == nil {
 		err = errors.Join(err, writeFigures(".", figures))
