@@ -23,10 +23,11 @@ const (
 var widened atomic.Bool
 
 // Widen sets the slack of all threads of the process. It keeps one that the operator has set, such as TimerSlackNSec of systemd, and
-// does nothing in a program with cgo. It waits for every thread, so call it before one can hang in a file system.
+// does nothing in a program with cgo or without room for signals. It waits for every thread, so call it before one can hang in a
+// file system.
 func Widen() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err != nil || time.Duration(slack) != kernelDefault {
+	if err != nil || time.Duration(slack) != kernelDefault || !canSignalAllThreads() {
 		return
 	}
 	_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(wide), 0)

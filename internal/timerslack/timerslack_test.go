@@ -78,6 +78,25 @@ func TestSlackOfTheOperatorStays(t *testing.T) {
 	wantOnThreads(t, chosen)
 }
 
+// Without the guard, this test does not fail but hangs.
+func TestNoRoomForSignalsLeavesTheSlackAlone(t *testing.T) {
+	var usual unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_SIGPENDING, &usual); err != nil {
+		t.Fatal(err)
+	}
+	for _, room := range []uint64{0, 2} {
+		begin(t, kernelDefault)
+		if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Cur: room, Max: usual.Max}); err != nil {
+			t.Fatal(err)
+		}
+		Widen()
+		if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &usual); err != nil {
+			t.Fatal(err)
+		}
+		wantOnThreads(t, kernelDefault)
+	}
+}
+
 func TestFailedStartLeavesTheThreadWide(t *testing.T) {
 	begin(t, kernelDefault)
 	Widen()
