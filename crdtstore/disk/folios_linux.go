@@ -16,15 +16,23 @@ func mapSinglePages(addr, length uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, addr, length, unix.MADV_RANDOM) // without it syncs only cost more
 }
 
+// logEnd follows the end of what badger has written to a log. The zero value is that of a new log.
+type logEnd struct{ offset int64 } // the end of its last page at the last sync
+
 // dropReadAhead evicts the folios that another reader of a log, such as a backup program, has brought into the cache. Pages that
-// are mapped or not yet written stay.
+// are mapped or not yet written stay. Since the last call, badger has written at most so many bytes.
 //
-// A log has twice the size of its memtable, so badger never reaches its last quarter. File systems with large folios report data
-// there only if it is cached.
-func dropReadAhead(log *os.File, size int64) {
+// File systems with large folios report data in the unwritten part of a log only where it is cached. So one cheap call finds such a
+// reader, wherever it has stopped.
+func (e *logEnd) dropReadAhead(log *os.File, written int64) {
 	fd := int(log.Fd())
-	_, err := unix.Seek(fd, size/4*3, unix.SEEK_DATA)
+	unwritten := e.offset + written + int64(os.Getpagesize())
+	_, err := unix.Seek(fd, unwritten, unix.SEEK_DATA)
 	if err == nil {
 		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // as above
+	}
+	hole, err := unix.Seek(fd, e.offset, unix.SEEK_HOLE)
+	if err == nil {
+		e.offset = hole
 	}
 }

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -31,6 +32,8 @@ func TestSyncWritesOnlyThePagesThatChanged(t *testing.T) {
 				syncedCommit(t, db, 900<<10)
 			}
 		}},
+		{"after a reader has stopped halfway", func() { readPart(t, db, 0, 8<<20) }},
+		{"after a reader has begun in the middle", func() { readPart(t, db, 5<<20, 4<<20) }},
 		{"after a restart", func() {
 			if err := db.Close(); err != nil {
 				t.Fatal(err)
@@ -60,6 +63,20 @@ func TestSyncWritesOnlyThePagesThatChanged(t *testing.T) {
 			t.Errorf("%s: a sync of 700 bytes writes %d", step.name, each)
 		}
 	}
+}
+
+// readPart reads a part of the current log as another program would, and has the store sync once.
+func readPart(t *testing.T, db *DB, from, size int64) {
+	t.Helper()
+	f, err := os.Open(currentLog(db))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := io.Copy(io.Discard, io.NewSectionReader(f, from, size)); err != nil {
+		t.Fatal(err)
+	}
+	syncedCommit(t, db, 700)
 }
 
 func syncedCommit(t *testing.T, db *DB, size int) {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // logs makes and syncs the logs of badger's memtables, which hold every row that is in no table yet.
@@ -31,8 +32,11 @@ type logs struct {
 	begun  []*os.File // with rows that may not be synced; badger writes to the last
 	named  *os.File   // the newest one whose name is synced
 
+	grown atomic.Int64 // at most so many bytes were written to the logs since the last sync
+
 	syncing sync.Mutex
-	failed  error // of a sync
+	failed  error  // of a sync
+	end     logEnd // of named
 }
 
 // open finds the logs of a DB that was just opened.
@@ -111,7 +115,10 @@ func (l *logs) syncAll() error {
 	if last < 0 {
 		return nil
 	}
-	dropReadAhead(files[last], l.size)
+	if files[last] != l.named {
+		l.end = logEnd{}
+	}
+	l.end.dropReadAhead(files[last], l.grown.Swap(0))
 	if files[last] == l.named {
 		return nil
 	}
