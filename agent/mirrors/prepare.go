@@ -142,15 +142,16 @@ func (one *Mirror) lastGood() (g lastGood) {
 	if steps, _ := one.Waves(); len(steps) == 0 {
 		return g
 	}
-	good, known := one.LastGood()
-	switch {
-	case !known:
-	case one.template != nil:
-		g.behind = one.valuesSince(good)
-	default:
-		for path, had := range good {
-			g.behind = append(g.behind, mirror.Planned{Path: path, Had: had})
+	if one.template != nil {
+		text, known := one.LastGoodText()
+		if !known {
+			return g
 		}
+		return lastGood{behind: one.template.SinceGood(text), known: true}
+	}
+	good, known := one.LastGood()
+	for path, had := range good {
+		g.behind = append(g.behind, mirror.Planned{Path: path, Had: had})
 	}
 	g.known = known
 	return g

@@ -161,7 +161,7 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	}
 	file, _ := one.Mirror.Progress(one.template.Path())
 	stopped := one.IsStopped()
-	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool {
+	return slices.DeleteFunc(one.template.Since(file.MadeOf), func(p mirror.Planned) bool {
 		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
 		leaves := stopped && p.Version.IsZero() && one.IsLeaving(p.Path)
 		return mayBeSetAside || leaves || one.IsAside(p.Path)
@@ -174,22 +174,6 @@ func (one *Mirror) unrendered() []mirror.Planned {
 		return nil
 	}
 	return one.template.Unrendered()
-}
-
-// valuesSince returns the values in the present text of the template that differ from those of an earlier one.
-func (one *Mirror) valuesSince(had map[string]record.Version) (values []mirror.Planned) {
-	now, _ := one.template.Values()
-	for path, v := range now {
-		if v != had[path] {
-			values = append(values, mirror.Planned{Path: path, Version: v, Had: had[path]})
-		}
-	}
-	for path, v := range had {
-		if _, used := now[path]; !used {
-			values = append(values, mirror.Planned{Path: path, Had: v})
-		}
-	}
-	return values
 }
 
 // note takes in the state of the mirror, with its changes.

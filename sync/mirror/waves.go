@@ -139,15 +139,14 @@ func (m *Mirror) HasPlanned(path string, v record.Version) bool { return m.gate.
 // state; a zero version is no file. A version is good once the trial and all triggers have succeeded with it. For a Composer it
 // returns all values of the last good text instead. It returns false if the mirror has no such state, or does not follow the source.
 func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
-	j, state := m.opened(), m.Status().State
-	if j == nil || j.Summary().Fill != journal.Filled || state == StateStarting || state == StateFailing || state == StateHalted {
+	if !m.knowsLastGood() {
 		return nil, false
 	}
 	if m.composer() != nil {
 		g := m.goodText()
 		return g.Values().Shown(), g.MadeOf != ""
 	}
-	good := j.LastGood()
+	good := m.opened().LastGood()
 	versions = map[string]record.Version{}
 	for _, p := range m.gate.Unproven() {
 		versions[p.Path] = p.Had
@@ -159,4 +158,19 @@ func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 		versions[record.Join(m.o.Prefix, path)] = g.Version
 	}
 	return versions, true
+}
+
+// LastGoodText is LastGood for a Composer, without the work of parsing its values.
+func (m *Mirror) LastGoodText() (text GoodText, known bool) {
+	if !m.knowsLastGood() {
+		return text, false
+	}
+	text = m.goodText()
+	return text, text.MadeOf != ""
+}
+
+func (m *Mirror) knowsLastGood() bool {
+	j, state := m.opened(), m.Status().State
+	follows := state != StateStarting && state != StateFailing && state != StateHalted
+	return j != nil && j.Summary().Fill == journal.Filled && follows
 }
