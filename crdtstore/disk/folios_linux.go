@@ -16,23 +16,32 @@ func mapSinglePages(addr, length uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, addr, length, unix.MADV_RANDOM) // without it syncs only cost more
 }
 
-// logEnd follows the end of what badger has written to a log. The zero value is that of a new log.
-type logEnd struct{ offset int64 } // the end of its last page at the last sync
+// logEnd bounds what badger has written to its current log: it ends before offset + since.
+type logEnd struct {
+	log    *os.File
+	offset int64 // where the data ended at the last look that found no reader
+	since  int64 // bytes that were committed since, at most
+}
 
-// dropReadAhead evicts the folios that another reader of a log, such as a backup program, has brought into the cache. Pages that
-// are mapped or not yet written stay. Since the last call, badger has written at most so many bytes.
+// dropReadAhead evicts the folios that another reader of the log, such as a backup program, has brought into the cache. Call it before
+// a commit, while all is synced: a folio that is mapped or dirty stays, and one of them may span the end of the data.
 //
 // File systems with large folios report data in the unwritten part of a log only where it is cached. So one cheap call finds such a
 // reader, wherever it has stopped.
-func (e *logEnd) dropReadAhead(log *os.File, written int64) {
+func (e *logEnd) dropReadAhead(log *os.File) {
+	if log != e.log {
+		e.log, e.offset = log, 0
+	}
 	fd := int(log.Fd())
-	unwritten := e.offset + written + int64(os.Getpagesize())
+	unwritten := e.offset + e.since + int64(os.Getpagesize())
 	_, err := unix.Seek(fd, unwritten, unix.SEEK_DATA)
 	if err == nil {
 		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // as above
+
+		return // what the reader has mapped stays, and would pass for written
 	}
 	hole, err := unix.Seek(fd, e.offset, unix.SEEK_HOLE)
 	if err == nil {
-		e.offset = hole
+		e.offset, e.since = hole, 0
 	}
 }

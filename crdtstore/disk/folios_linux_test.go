@@ -40,6 +40,17 @@ func TestSyncWritesOnlyThePagesThatChanged(t *testing.T) {
 			}
 			db = openTestBadger(t, dir)
 		}},
+		{"after a reader has mapped the log", func() {
+			syncedCommit(t, db, 700)
+			commitBesideMapping(t, db)
+			for range 3 {
+				syncedCommit(t, db, 900<<10)
+			}
+		}},
+		{"after an evicted log was read", func() {
+			evict(t, currentLog(db))
+			readPart(t, db, 0, db.logs.size)
+		}},
 		{"in the next log", func() {
 			full := currentLog(db)
 			for currentLog(db) == full {
@@ -49,23 +60,29 @@ func TestSyncWritesOnlyThePagesThatChanged(t *testing.T) {
 		}},
 	} {
 		step.before()
+		wantSmallSyncs(t, db, step.name)
 		syncedCommit(t, db, 512<<10) // folios grow with the distance from the start of the file
-		const commits = 20
-		before := bytesWritten(t)
-		for range commits {
-			syncedCommit(t, db, 700)
-		}
-		each := (bytesWritten(t) - before) / commits
-		if each == 0 {
-			t.Skip("this file system does not count what is written")
-		}
-		if each > 2*os.Getpagesize() {
-			t.Errorf("%s: a sync of 700 bytes writes %d", step.name, each)
-		}
+		wantSmallSyncs(t, db, step.name+", further on")
 	}
 }
 
-// readPart reads a part of the current log as another program would, and has the store sync once.
+func wantSmallSyncs(t *testing.T, db *DB, when string) {
+	t.Helper()
+	const commits = 20
+	before := bytesWritten(t)
+	for range commits {
+		syncedCommit(t, db, 700)
+	}
+	each := (bytesWritten(t) - before) / commits
+	if each == 0 {
+		t.Skip("this file system does not count what is written")
+	}
+	if each > 2*os.Getpagesize() {
+		t.Errorf("%s: a sync of 700 bytes writes %d", when, each)
+	}
+}
+
+// readPart reads a part of the current log as another program would.
 func readPart(t *testing.T, db *DB, from, size int64) {
 	t.Helper()
 	f, err := os.Open(currentLog(db))
@@ -76,7 +93,24 @@ func readPart(t *testing.T, db *DB, from, size int64) {
 	if _, err := io.Copy(io.Discard, io.NewSectionReader(f, from, size)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// commitBesideMapping commits while the current log is mapped as by another program, whose pages cannot be evicted.
+func commitBesideMapping(t *testing.T, db *DB) {
+	t.Helper()
+	f, err := os.Open(currentLog(db))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	mapped, err := unix.Mmap(int(f.Fd()), 0, int(db.logs.size), unix.PROT_READ, unix.MAP_SHARED|unix.MAP_POPULATE)
+	if err != nil {
+		t.Fatal(err)
+	}
 	syncedCommit(t, db, 700)
+	if err := unix.Munmap(mapped); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func syncedCommit(t *testing.T, db *DB, size int) {

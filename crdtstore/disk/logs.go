@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 )
 
 // logs makes and syncs the logs of badger's memtables, which hold every row that is in no table yet.
@@ -31,12 +30,10 @@ type logs struct {
 	number int        // of next, or else of the last one
 	begun  []*os.File // with rows that may not be synced; badger writes to the last
 	named  *os.File   // the newest one whose name is synced
-
-	grown atomic.Int64 // at most so many bytes were written to the logs since the last sync
+	end    logEnd
 
 	syncing sync.Mutex
-	failed  error  // of a sync
-	end     logEnd // of named
+	failed  error // of a sync
 }
 
 // open finds the logs of a DB that was just opened.
@@ -87,6 +84,16 @@ func (l *logs) advance() error {
 	return err
 }
 
+// expect comes before a commit of at most so many bytes. Synced says that all earlier ones are.
+func (l *logs) expect(bytes int, synced bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if synced && len(l.begun) > 0 {
+		l.end.dropReadAhead(l.begun[len(l.begun)-1])
+	}
+	l.end.since += int64(bytes)
+}
+
 // sync makes durable what was written before the call. After it failed once it always fails: the kernel reports a page that it
 // could not write only once, so a later success would say nothing about that page.
 func (l *logs) sync() error {
@@ -115,10 +122,6 @@ func (l *logs) syncAll() error {
 	if last < 0 {
 		return nil
 	}
-	if files[last] != l.named {
-		l.end = logEnd{}
-	}
-	l.end.dropReadAhead(files[last], l.grown.Swap(0))
 	if files[last] == l.named {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (db *DB) spend(r *Rows) error {
 		return fmt.Errorf("commit: %w: %w", ErrFull, err)
 	}
 	db.spent += size
-	db.logs.grown.Add(int64(size))
+	db.logs.expect(size, db.syncs.synced.Load() == db.syncs.written.Load())
 	return nil
 }
 
