@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -51,7 +52,7 @@ func TestG8_CertificateAndKeyRotatedTogether(t *testing.T) {
 			if r.err != nil || r.seen < 2 || swap == SwapDirectory && r.mismatches > 0 {
 				t.Errorf("%d reads, %d mismatches, %d pairs: %v", r.reads, r.mismatches, r.seen, r.err)
 			}
-			t.Logf("%d rotations, %d reads of %d different pairs, %d mismatches", last, r.reads, r.seen, r.mismatches)
+			t.Logf("%d rotations, %d reads of %d different pairs, %d mismatches, %d opens overtaken", last, r.reads, r.seen, r.mismatches, r.overtaken)
 		})
 	}
 }
@@ -62,17 +63,39 @@ func pair(n int) []op {
 
 type rotation struct {
 	reads, mismatches, seen int
+	overtaken               int // opens that a swap has made fail
 	err                     error
+}
+
+// openLive opens the generation that a link leads to. The kernel reads the link and looks up its target in two steps, and a swap in
+// between can take that target away. Only then may the open fail, and the link itself must always be there.
+func (r *rotation) openLive(link string) (*os.Root, error) {
+	for {
+		before, err := os.Readlink(link)
+		if err != nil {
+			return nil, err
+		}
+		root, err := os.OpenRoot(link)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return root, err
+		}
+		after, linkErr := os.Readlink(link)
+		if linkErr != nil || after == before {
+			return nil, errors.Join(err, linkErr)
+		}
+		r.overtaken++
+	}
 }
 
 // watchPair reads both files until it is told to stop: from what one opening of the directory gives.
 func watchPair(dir string, swap Swap, stop *atomic.Bool) (r rotation) {
+	openDir := func() (*os.Root, error) { return os.OpenRoot(dir) }
 	if swap == SwapDirectory {
-		dir = filepath.Join(dir, layout.LiveLink)
+		openDir = func() (*os.Root, error) { return r.openLive(filepath.Join(dir, layout.LiveLink)) }
 	}
 	var before []byte
 	for !stop.Load() {
-		open, err := os.OpenRoot(dir)
+		open, err := openDir()
 		if err != nil {
 			r.err = err
 			return r
