@@ -36,9 +36,9 @@ func (e *logEnd) dropReadAhead(log *os.File) {
 	unwritten := e.offset + e.since + int64(os.Getpagesize())
 	_, err := unix.Seek(fd, unwritten, unix.SEEK_DATA)
 	if err == nil {
-		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // as above
-
-		return // what the reader has mapped stays, and would pass for written
+		// Keep the old offset: pages that the reader has mapped stay cached, and would look like written data.
+		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // without it syncs only cost more
+		return
 	}
 	hole, err := unix.Seek(fd, e.offset, unix.SEEK_HOLE)
 	if err == nil {

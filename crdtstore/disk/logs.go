@@ -84,7 +84,7 @@ func (l *logs) advance() error {
 	return err
 }
 
-// expect comes before a commit of at most so many bytes. Synced says that all earlier ones are.
+// expect prepares the log for a commit of at most so many bytes. Synced reports whether all earlier commits are on disk.
 func (l *logs) expect(bytes int, synced bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

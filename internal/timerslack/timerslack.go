@@ -22,12 +22,16 @@ const (
 
 var widened atomic.Bool
 
-// Widen sets the slack of all threads of the process. It keeps one that the operator has set, such as TimerSlackNSec of systemd, and
-// does nothing in a program with cgo or without room for signals. It waits for every thread, so call it before one can hang in a
-// file system.
+// Widen sets the slack of all threads of the process. It waits for every thread, so call it before one can hang in a file system.
+//
+// It does nothing if:
+//   - the operator has set a slack, for example with TimerSlackNSec of systemd;
+//   - the quota of pending signals is nearly used up;
+//   - the program uses cgo.
 func Widen() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err != nil || time.Duration(slack) != kernelDefault || !canSignalAllThreads() {
+	isDefault := err == nil && time.Duration(slack) == kernelDefault
+	if !isDefault || !canSignalAllThreads() {
 		return
 	}
 	_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(wide), 0)

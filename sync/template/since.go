@@ -7,7 +7,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// Since returns the values in the last text that differ from those of an earlier one, in no order.
+// Since compares the last text with an earlier one, which had these versions. It returns the values that differ, unsorted.
 func (s *Source) Since(had map[string]record.Version) []mirror.Planned { return s.latest().since(had) }
 
 // SinceGood is Since for a last good text. A service with waves asks every second, so the answer is kept until one of the texts changes.
