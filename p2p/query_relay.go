@@ -21,6 +21,9 @@ import (
 // Asker and member make a secure connection with the keys of their identities through a stream of the relay. So the relay learns
 // who asks whom and how much, and can neither read nor forge anything. The member lets such an asker ask questions
 // and fetch values, with the rights that it has everywhere. Blocks need no relay: every member passes them on.
+//
+// Only the asker knows whether an answer is still arriving: it may be queued at a relay, in front of a slow line. So the asker ends a
+// stream that has stalled, and the member and the relays wait for limits.Queued. If they ended it, the queued bytes would be lost.
 const protoRelay = "/syncagent/relay/1" // as protoSync, by agents that know relays
 
 // forRelayed are the frames that a member may send through a relay.
@@ -41,7 +44,7 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	idle := time.AfterFunc(limits.Idle, cancel)
+	idle := time.AfterFunc(limits.Queued, cancel)
 	defer idle.Stop()
 	return q.meter.of(to.id).Relayed.Do(ctx, func() error {
 		out, done, err := q.open(ctx, to, protoRelay)
@@ -62,7 +65,7 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 		ended := make(chan error, 2)
 		join := func(to, from net.Conn) {
 			_, err := io.Copy(to, countingReader{from, func(bytes int) {
-				idle.Reset(limits.Idle)
+				idle.Reset(limits.Queued)
 				q.meter.throttle(ctx, s, bytes)
 			}})
 			ended <- err
@@ -103,8 +106,8 @@ func (ss *streams) acceptRelayed(ctx context.Context, f *codec.Conn, serve serve
 	}
 	s := newSession(key, member)
 	s.relayed = true
-	s.line.SetPatience(limits.Idle)
-	return ofAnotherPeer(ss.accept(ctx, s, c, protoRelay, member, serve))
+	s.line.SetPatience(limits.Queued)
+	return ofAnotherPeer(ss.accept(ctx, s, s.line.Patient(c), protoRelay, member, serve))
 }
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.

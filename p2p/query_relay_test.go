@@ -109,6 +109,27 @@ func TestRelayedMembersOnlyAsk(t *testing.T) {
 	})
 }
 
+// TestG10_SilentStreamOverARelayEnds: the member and the relay wait long for an asker, which may be on a slow line, but not for good.
+func TestG10_SilentStreamOverARelayEnds(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		asker, relay, asked := hs[0], hs[1], hs[2]
+		var s *session
+		eventually(t, func() bool { s, _ = asker.node.querier.reach(t.Context(), asked.self); return s != nil }, "it is found")
+		f, done, err := asker.node.streams.open(t.Context(), s, protoSync)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer done(nil)
+		began := time.Now()
+		_, _, err = f.Read(2 * limits.Queued)
+		if waited := time.Since(began).Round(time.Minute); err == nil || waited != limits.Queued {
+			t.Errorf("the stream ended after %s: %v", waited, err)
+		}
+		eventually(t, func() bool { return len(relay.node.limits.Of(asked.self.PeerID()).Relayed) == 0 }, "the relay is free again")
+	})
+}
+
 // TestAskerIsNotBannedForTheMemberThatItAsks: a relay charges an invalid hello to the member that sent it.
 func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
 	kx := testKey(t)

@@ -83,6 +83,6 @@ const (
 // What counts as progress.
 const (
 	LeastBytes = 2 << 10          // bytes on a stream, after which its time starts again | the stream is closed when its time is over
-	Queued     = 5 * time.Minute  // how long a stream may wait while only other bytes of the connection move | the same
+	Queued     = 5 * time.Minute  // how long a stream may wait behind other bytes of the connection, or at a relay | the same
 	Lull       = 30 * time.Second // how long a slow line may carry nothing | the times above apply
 )

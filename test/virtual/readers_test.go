@@ -113,17 +113,26 @@ func TestG11_HolderBehindARelayComesBack(t *testing.T) {
 	})
 }
 
-// TestSlowLineBehindARelay: the slow line is at either end, and the transfer takes longer than any limit for a stream.
+// TestSlowLineBehindARelay: wherever the slow line is, the value takes little longer than the line needs to carry it once. That is
+// longer than any limit for a stream, and the holder cannot see a slow line beyond its relay.
 func TestSlowLineBehindARelay(t *testing.T) {
-	for _, slow := range []int{0, 2} {
-		bubble.Test(t, func(t *testing.T) {
-			f := newFleet(t, 3, 300*time.Millisecond, 1)
-			defer f.close()
-			f.network.Slow = map[int]int{slow: slowLine}
-			f.setRights("a0 / rw\na2 / read\n")
-			f.startInARow()
-			size := f.agents[0].writeRandom(1, 1, 600_000)
-			f.agents[2].shows(1, 2*time.Duration(size)*8*time.Second/slowLine)
+	for name, c := range map[string]struct{ hosts, slow, size int }{
+		"at the holder":     {3, 0, 600_000},
+		"at the reader":     {3, 2, 600_000},
+		"behind two relays": {4, 3, 600_000},
+		"a larger value":    {3, 2, 2_000_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				f := newFleet(t, c.hosts, 300*time.Millisecond, 1)
+				defer f.close()
+				reader := f.agents[c.hosts-1]
+				f.network.Slow = map[int]int{c.slow: slowLine}
+				f.setRights("a0 / rw\n" + reader.Name + " / read\n")
+				f.startInARow()
+				plain := time.Duration(f.agents[0].writeRandom(1, 1, c.size)) * 8 * time.Second / slowLine
+				reader.shows(1, plain*5/4)
+			})
 		})
 	}
 }
