@@ -159,9 +159,8 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	if one.template == nil || len(change) == 0 {
 		return change
 	}
-	file, _ := one.Mirror.Progress(one.template.Path())
 	stopped := one.IsStopped()
-	return slices.DeleteFunc(one.template.Since(file.MadeOf), func(p mirror.Planned) bool {
+	return slices.DeleteFunc(one.template.SinceInPlace(one.TextInPlace()), func(p mirror.Planned) bool {
 		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
 		leaves := stopped && p.Version.IsZero() && one.IsLeaving(p.Path)
 		return mayBeSetAside || leaves || one.IsAside(p.Path)

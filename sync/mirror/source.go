@@ -189,6 +189,15 @@ func (m *Mirror) goodText() GoodText {
 	if g, differs := j.LastGood()[m.o.File]; differs {
 		return GoodText(g)
 	}
+	return m.TextInPlace()
+}
+
+// TextInPlace returns the state that a composed file has now, whether or not it has proved good yet.
+func (m *Mirror) TextInPlace() GoodText {
+	j := m.opened()
+	if j == nil {
+		return GoodText{}
+	}
 	b, _ := j.Base(m.o.File)
 	return GoodText{Version: b.Version, MadeOf: b.MadeOf}
 }

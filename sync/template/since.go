@@ -2,29 +2,39 @@ package template
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
-// Since compares the last text with an earlier one, which had these versions. It returns the values that differ, unsorted.
-func (s *Source) Since(had map[string]record.Version) []mirror.Planned { return s.latest().since(had) }
-
-// SinceGood is Since for a last good text. A service with waves asks every second, so the answer is kept until one of the texts changes.
+// SinceGood compares the last rendering with the last good text. It returns the values that differ, unsorted.
 func (s *Source) SinceGood(good mirror.GoodText) []mirror.Planned {
-	last, kept := s.latest(), s.sinceGood.Load()
-	if kept == nil || kept.of != last || kept.good != good {
-		kept = &comparison{of: last, good: good, differ: last.since(good.Values().Shown())}
-		s.sinceGood.Store(kept)
-	}
-	return slices.Clone(kept.differ)
+	return s.sinceGood.of(s.latest(), good)
 }
 
-// comparison is an answer of SinceGood.
+// SinceInPlace does the same for the text that the file has.
+func (s *Source) SinceInPlace(text mirror.GoodText) []mirror.Planned {
+	return s.sinceInPlace.of(s.latest(), text)
+}
+
+// comparer keeps its last answer until one of the texts changes, because a service with waves asks every second. The zero value is
+// ready, and safe for concurrent use.
+type comparer struct{ kept atomic.Pointer[comparison] }
+
 type comparison struct {
-	of     *rendering
-	good   mirror.GoodText
-	differ []mirror.Planned
+	now     *rendering
+	earlier mirror.GoodText
+	differ  []mirror.Planned
+}
+
+func (c *comparer) of(now *rendering, earlier mirror.GoodText) []mirror.Planned {
+	kept := c.kept.Load()
+	if kept == nil || kept.now != now || kept.earlier != earlier {
+		kept = &comparison{now: now, earlier: earlier, differ: now.since(earlier.Values().Shown())}
+		c.kept.Store(kept)
+	}
+	return slices.Clone(kept.differ)
 }
 
 func (r *rendering) since(had map[string]record.Version) (values []mirror.Planned) {

@@ -44,13 +44,15 @@ func TestSinceGoodFollowsBothTexts(t *testing.T) {
 	}
 }
 
-func TestSinceGoodDoesNoWorkAtRest(t *testing.T) {
+// TestComparisonsDoNoWorkAtRest: a mirror asks about two texts in turn, which differ while a change is on trial.
+func TestComparisonsDoNoWorkAtRest(t *testing.T) {
 	values := mirror.Values{}
 	for i := range 100 {
 		values[fmt.Sprint("/backends/", i)] = record.Version{HLC: 1, Write: record.ID{1}}
 	}
 	s, good := &Source{last: renderingOf(values)}, mirror.GoodText{MadeOf: values.String()}
-	if n := testing.AllocsPerRun(10, func() { s.SinceGood(good) }); n > 0 {
+	inPlace := mirror.GoodText{Version: record.Version{HLC: 2}, MadeOf: good.MadeOf}
+	if n := testing.AllocsPerRun(10, func() { s.SinceGood(good); s.SinceInPlace(inPlace) }); n > 0 {
 		t.Errorf("%v allocations for each question about the same texts", n)
 	}
 }

@@ -74,8 +74,9 @@ type Source struct {
 	tracks atomic.Bool // see TrackValues
 	work   stall.Timer // runs while Watch does, except while it waits for a change
 
-	lastGood  atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
-	sinceGood atomic.Pointer[comparison]             // see SinceGood
+	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
+
+	sinceGood, sinceInPlace comparer
 
 	expiring   *expiring
 	editions   *editions
