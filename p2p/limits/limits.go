@@ -52,7 +52,7 @@ const (
 	Requests       = 1        // requests for blocks that are answered: each keeps a core busy | the next one waits
 	Comparisons    = 1        // comparisons that are answered | the next one waits
 	Questions      = 2        // questions for its progress: sync needs the other streams | the next one waits
-	Relayed        = 16       // questions that go through it to others, or to it for others | the next one waits
+	Relayed        = 16       // questions and transfers that go through it to others, or to it for others | the next one waits, whoever asks
 	Chunks         = 16       // chunks of large values that it is asked for, 4 MiB | the next one is asked for later
 	ChunkWrites    = 32       // chunks from it that wait for the disk, which they do together | its stream waits
 )
