@@ -25,7 +25,10 @@ fuzz() {
 	local at="$scratch/$1/$2"
 	mkdir -p "$at"
 	if (cd "$1" && "$scratch/$1/fuzz.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.parallel 1 \
-		-test.fuzzcachedir "$cache/$1") >"$at/output" 2>&1 || only_late "$at/output"; then
+		-test.fuzzcachedir "$cache/$1") >"$at/output" 2>&1; then
+		touch "$at/passed"
+	elif only_late "$at/output"; then
+		echo "no input failed; the time ended while Go asked its worker for another one" >"$at/output"
 		touch "$at/passed"
 	else
 		touch "$at/failed"
