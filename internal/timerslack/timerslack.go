@@ -22,7 +22,8 @@ const (
 
 var widened atomic.Bool
 
-// Widen sets the slack of all threads of the process. It waits for every thread, so call it before one can hang in a file system.
+// Widen sets the slack of all threads of the process. Call it at the start: it waits for every thread, and later a thread may be
+// stuck on a disk that does not answer.
 //
 // It does nothing if:
 //   - the operator has set a slack, for example with TimerSlackNSec of systemd;

@@ -171,7 +171,7 @@ type LastGoodFollower interface {
 	FollowLastGood(lastGood func() GoodText)
 }
 
-// GoodText is the last good state of a composed file, with the fields of its File. The zero value is none.
+// GoodText is a state of a composed file, with the fields of its File. Only that of TextInPlace may still be on trial. The zero value is none.
 type GoodText struct {
 	Version record.Version
 	MadeOf  string
