@@ -12,7 +12,7 @@ on:
 permissions:
   contents: read
 
-# One import at a time, so that an older commit cannot overwrite a newer one.
+# One import at a time, so that a slow job cannot overwrite a later one.
 concurrency: syncagent-${{ github.ref }}
 
 defaults:
@@ -29,6 +29,9 @@ jobs:
       SYNCAGENT_SERVER: ${{ vars.SERVER }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The tip of the branch. Otherwise a job that is run again imports its old commit, and undoes later merges.
+          ref: ${{ github.ref }}
 
       - name: Install
         env:
