@@ -21,7 +21,7 @@ func TestRecovery(t *testing.T) {
 		example{begins: "web1$ syncagent restore", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /conf/a | grep kept"},
 		example{begins: "web1$ syncagent ls --deleted", before: "web1: syncagent rm /conf/a --wait all", then: "web2: syncagent get /conf/a | grep kept"},
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},
-		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
+		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
 		example{begins: "syncagent restore-backup --dry-run", on: "web1", before: "web1: echo " + key.String() + " >key.txt"},
 		example{begins: "web1$ syncagent token", before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
 		example{
@@ -50,9 +50,9 @@ func TestRecovery(t *testing.T) {
 	)
 	// Cron makes the backup of the night, which is every minute since the test changed it.
 	for range 2 {
-		if _, err := r.host("web1").run("timeout 35 sh -c 'until ls /var/backups/syncagent-day?; do sleep 1; done'"); err == nil {
+		if _, err := r.host("web1").run("timeout 35 sh -c 'until grep -q age-encryption.org /var/backups/syncagent-day?.age; do sleep 1; done'"); err == nil {
 			return
 		}
 	}
-	t.Error("cron makes no backup")
+	t.Error("cron makes no encrypted backup")
 }

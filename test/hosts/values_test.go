@@ -25,23 +25,28 @@ func TestValues(t *testing.T) {
 	)
 }
 
-// TestSecrets: web1 writes, web2 runs the application, and web3 may not read its password.
+// TestSecrets: web1 writes, web2 runs the application, and web3 may not read its password. web4 joins with its directories moved.
 func TestSecrets(t *testing.T) {
 	const current = `web2: syncagent get /secrets/shop/db-password | cmp - /run/started-with` + "\n"
-	r := network(t, 3, 3)
+	const noLineFeed = "web2: syncagent get /secrets/shop/db-password | wc -c | grep -x 48"
+	r := network(t, 4, 3)
 	r.run("web1", `syncagent acl show | sed 's|^@hosts  */  *rw$|web1 / rw|' >policy.txt; syncagent acl apply policy.txt --keep`)
 	r.read("docs/secrets.md",
 		rules("group @shop"),
 		example{begins: "web1$ syncagent acl can"},
-		example{begins: "openssl rand", on: "web1", then: "web3: ! syncagent get /secrets/shop/db-password"},
+		example{begins: "openssl rand", on: "web1", then: "web3: ! syncagent get /secrets/shop/db-password\n" + noLineFeed},
 		example{
 			begins: "syncagent mirror", on: "web2",
 			before: "web2: useradd shop; useradd other\n" + application("shop", "cat /run/shop-secrets/db-password >/run/started-with; true"),
 			then: current + "web2: runuser -u shop cat /run/shop-secrets/db-password\n" +
 				"web2: ! runuser -u other cat /run/shop-secrets/db-password",
 		},
-		example{begins: "openssl rand", on: "web1", then: current},
+		example{begins: "openssl rand", on: "web1", then: current + noLineFeed},
+		example{begins: "syncagent compact", on: "web1 web2", then: current},
+		example{begins: "for dir in", on: "web4"},
+		example{begins: "web1$ age", except: "age is not on these hosts"},
 	)
+	r.run("web4", "syncagent join TOKEN --name web4; systemctl enable --now syncagent; ls /secure/etc/syncagent/identity.key /secure/var/lib/syncagent/store")
 }
 
 // TestComingFrom types the recipes for what other tools have built in.
@@ -57,6 +62,7 @@ func TestComingFrom(t *testing.T) {
 		example{
 			begins: "mkdir -p /etc/syncagent/templates", on: "web2", before: "web1: for site in a b; do syncagent put /sites/$site.example web1:80 --wait all; done",
 			then: "web2: grep 'proxy_pass http://web1:80' /etc/nginx/conf.d/site-b.example.conf\n" +
+				"web1: syncagent put /sites/a/nested web1:80 --wait all --for triggered\n" +
 				"web1: syncagent rm -f /sites/b.example --wait all --for triggered\nweb2: ls /etc/nginx/conf.d | xargs | grep -x site-a.example.conf",
 		},
 		example{

@@ -53,7 +53,7 @@ goroutines. It contains no values, keys, policies or commands, but names of host
 		RunE: cli.RunWith(env, runDoctor, &o),
 	}
 	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")
-	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "remove all traces of deleted values from the disk at the next start")
+	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "at the next start, erase the bytes of values that have left the history")
 	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to that of this host")
 	cmd.MarkFlagsMutuallyExclusive("scrub", "reset-clock", "bundle")
 	return cmd
