@@ -7,6 +7,7 @@ base=${TMPDIR:-/tmp}
 [ ${#base} -le 60 ] || base=/tmp # the path of a unix socket has at most 107 bytes
 work=$(mktemp -d "$base/syncagent-demo.XXXXXX")
 pids=
+loopback=/ip4/127.0.0.1/tcp/0 # for --listen: a free port that no other machine can reach
 name=$(basename "$0" .sh)
 
 finish() {

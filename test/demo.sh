@@ -47,13 +47,13 @@ equal() {
 same_files() { diff -r -x '.syncagent*' web1/files web2/files && diff -r -x '.syncagent*' web1/files web3/files; }
 
 say 'The first host makes the network, the others join it with a token.'
-echo '$ syncagent init --dir web1 --name web1 >token'
-syncagent init --dir web1 --name web1 >token 2>init.log
+echo "\$ syncagent init --dir web1 --name web1 --listen $loopback >token"
+syncagent init --dir web1 --name web1 --listen $loopback >token 2>init.log
 background web1 syncagent agent --config web1/syncagent.yaml
 await 'web1 is ready' ready web1
 for host in web2 web3; do
-	echo "\$ syncagent join \"\$(cat token)\" --dir $host --name $host"
-	syncagent join "$(tail -n 1 token)" --dir $host --name $host 2>join.log | tee $host.line
+	echo "\$ syncagent join \"\$(cat token)\" --dir $host --name $host --listen $loopback"
+	syncagent join "$(tail -n 1 token)" --dir $host --name $host --listen $loopback 2>join.log | tee $host.line
 	background $host syncagent agent --config $host/syncagent.yaml
 done
 for host in web2 web3; do

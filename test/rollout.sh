@@ -23,9 +23,9 @@ connected() { [ "$(syncagent status -o json --config web1/syncagent.yaml | grep 
 echo '# Ten hosts with a mirror of /conf/nginx, whose files are checked before they go live.'
 for host in $hosts; do
 	if [ $host = web1 ]; then
-		syncagent init --dir web1 --name web1 >token 2>init.log
+		syncagent init --dir web1 --name web1 --listen $loopback >token 2>init.log
 	else
-		syncagent join "$(tail -n 1 token)" --dir $host --name $host 2>join.log | tail -n 1 >>lines
+		syncagent join "$(tail -n 1 token)" --dir $host --name $host --listen $loopback 2>join.log | tail -n 1 >>lines
 	fi
 	mirror="{prefix: /conf/nginx, dir: $work/$host/nginx, check: [$work/check]}"
 	sed "s|^mirrors:.*|mirrors: [$mirror]|" $host/syncagent.yaml >config && cat config >$host/syncagent.yaml
