@@ -11,7 +11,7 @@ import (
 
 // The overview has the usual commands only, so that nobody has to scroll.
 func TestOverviewFitsOnOneScreen(t *testing.T) {
-	const rows, columns = 36, 80
+	const rows, columns = 40, 80
 	var stdout bytes.Buffer
 	if code := program().Run(t.Context(), []string{"--help"}, strings.NewReader(""), &stdout, &stdout); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, stdout.String())

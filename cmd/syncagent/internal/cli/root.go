@@ -104,7 +104,7 @@ func (env *Env) printOverview(root *cobra.Command) {
 		}
 	}
 	fmt.Fprint(env.Stdout, "\n`syncagent COMMAND --help` explains a command.\n"+
-		"`syncagent help` has more commands (diff, edit, cp, mv), flags and exit codes.\n")
+		"`syncagent help` has more commands, flags and exit codes.\n")
 }
 
 // prepare runs before every command: it completes what the command was given, and makes the checks that all commands share.
