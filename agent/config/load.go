@@ -14,6 +14,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
+	"syncagent/internal/oddspace"
+	"syncagent/internal/peeraddr"
 	"syncagent/internal/secret"
 )
 
@@ -141,6 +143,7 @@ type reader struct {
 	warnings Faults
 	places   map[string]*token.Position // key path -> where the file set it
 	sources  map[string]string          // key path -> the variable or flag that set it
+	spaces   oddspace.Lines             // of the file
 }
 
 func newReader() *reader {
@@ -162,6 +165,9 @@ func read(file string, text []byte, lookup func(string) (string, bool), override
 		if value, ok := overrides[s.key]; ok {
 			r.override(s, "flag for "+s.key, value)
 		}
+	}
+	for i, address := range r.config.Bootstrap {
+		r.config.Bootstrap[i] = peeraddr.WithPort(address)
 	}
 	if file != "" {
 		absolute, err := filepath.Abs(file)

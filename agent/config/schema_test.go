@@ -89,6 +89,11 @@ func (c comments) schemaOf(of reflect.Type) *schema {
 		return &schema{Type: []string{"array", "null"}, Items: c.schemaOf(of.Elem())}
 	}
 	object := &schema{Type: []string{"object", "null"}, Properties: map[string]*schema{}, Additional: new(false)}
+	if of == reflect.TypeFor[DebounceConfig]() { // also MIN[:MAX]
+		duration := strings.Trim(wordSchemas[reflect.TypeFor[Duration]()].Pattern, "^$")
+		object.Type = append(object.Type, "string")
+		object.Pattern = "^" + duration + "(:" + duration + ")?$"
+	}
 	c.addProperties(object, of)
 	return object
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
+
+	"syncagent/internal/oddspace"
 )
 
 // Group has the mirrors and templates that the hosts of one group run as services. All have a name.
@@ -50,7 +52,7 @@ func ParseServices(text []byte) (groups []Group, faults Faults) {
 		case slices.ContainsFunc(groups, func(g Group) bool { return g.Name == name }):
 			r.fault(it.Key(), "", "group %s is here twice", name)
 		default:
-			g, faults := readGroup(name, it.Value())
+			g, faults := readGroup(name, it.Value(), r.spaces)
 			g.places[""] = it.Key().GetToken().Position
 			groups, r.faults = append(groups, g), append(r.faults, faults...)
 		}
@@ -58,8 +60,9 @@ func ParseServices(text []byte) (groups []Group, faults Faults) {
 	return groups, r.faults
 }
 
-func readGroup(name string, n ast.Node) (Group, Faults) {
+func readGroup(name string, n ast.Node, spaces oddspace.Lines) (Group, Faults) {
 	r := newReader()
+	r.spaces = spaces
 	g := Group{Name: name, places: r.places}
 	r.value(n, setting{value: reflect.ValueOf(&g).Elem()})
 	for i := range g.Mirrors {

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -42,13 +44,15 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 		{name: "no-break space after a colon", text: "name:\u00a0web1", want: "an ordinary space after the colon"},
 		{name: "quotation marks of a word processor", text: "mirrors: [{prefix: /certs, dir: \u201c/srv\u201d}]", want: "mirrors[0].dir: the character U+201C"},
 		{name: "such quotation marks as a value", text: mirror + "on_change: [notify, \"\u201cdone\u201d\"]}"},
+		{name: "a port without a host", text: "bootstrap: [7424]", want: "bootstrap[0]: want HOST:PORT"},
+		{name: "debounce out of order", text: mirror + "debounce: 2s:1s}", want: "mirrors[0].debounce: want a time such as 1s"},
 		{name: "host with a user", text: "bootstrap: ['root@db1:7424']", want: "neither a host name nor an IP address"},
 		{name: "variable for a list", env: [2]string{"SYNCAGENT_BOOTSTRAP", "db1:7424, db2:7424"}},
 		{name: "variable with lines", env: [2]string{"SYNCAGENT_BOOTSTRAP", "db1:7424\r\n[::1]:7424\r\n"}},
 		{name: "variable with an IPv6 address", env: [2]string{"SYNCAGENT_BOOTSTRAP", "[::1]:7424,db1:7424"}},
 		{name: "variable with a list in JSON", env: [2]string{"SYNCAGENT_BOOTSTRAP", `["db1:7424", "db2:7424"]`}},
 		{name: "variable from a file with CRLF", env: [2]string{"SYNCAGENT_NAME", "web1\r"}},
-		{name: "bad variable for a list", text: "bootstrap: ['db1:7424']", env: [2]string{"SYNCAGENT_BOOTSTRAP", "db1"}, want: "SYNCAGENT_BOOTSTRAP: want HOST:PORT"},
+		{name: "bad variable for a list", text: "bootstrap: ['db1:7424']", env: [2]string{"SYNCAGENT_BOOTSTRAP", "db1:x"}, want: "SYNCAGENT_BOOTSTRAP: want HOST:PORT"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -67,5 +71,65 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
 		})
+	}
+}
+
+func TestSettingAcceptsWhatItsFlagAccepts(t *testing.T) {
+	const mirror = "mirrors:\n- prefix: /a\n  dir: /srv/a\n  "
+	for _, c := range []struct{ before, short, long string }{
+		{mirror + "debounce: ", "1ms", "{min: 1ms}"},
+		{mirror + "debounce: ", "1s:4s", "{min: 1s, max: 4s}"},
+		{mirror + "waves: ", "1,10%,all", "[1, 10%, all]"},
+		{mirror + "exclude: ", "a,b", "['a,b']"},
+		{mirror + "on_change: ", "cut -d, -f1", "['cut -d, -f1']"},
+		{"bootstrap: ", "[web3, 10.0.0.1, '::1', '[::2]']", "['web3:7424', '10.0.0.1:7424', '[::1]:7424', '[::2]:7424']"},
+		{"bootstrap: ", "web1, web2:80", "['web1:7424', 'web2:80']"},
+		{"listen: ", "/ip4/127.0.0.1/tcp/1,/ip6/::1/tcp/1", "[/ip4/127.0.0.1/tcp/1, '/ip6/::1/tcp/1']"},
+	} {
+		want, err := parse("/etc/s.yaml", []byte(c.before+c.long), noEnv, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := parse("/etc/s.yaml", []byte(c.before+c.short), noEnv, nil)
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s%s is not read as %s: %v", c.before, c.short, c.long, err)
+		}
+	}
+}
+
+// Each space of a file is replaced in turn. The file must then mean the same, or the error must name the character and its line.
+func TestErrorNamesAnOddSpace(t *testing.T) {
+	const text = `name: web1
+bootstrap:
+  - db1:7424
+api:
+  http: 127.0.0.1:1
+
+  # a comment
+  # of two lines
+  socket: /run/a.sock
+mirrors:
+  - prefix: /a
+    dir: /srv/a
+    waves: [1, all]
+  - {prefix: /b, dir: /srv/b}
+`
+	plain, err := parse("/etc/s.yaml", []byte(text), noEnv, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for char, name := range map[string]string{"\t": "a tab", "\u00a0": "a no-break space"} {
+		for i := range text {
+			if text[i] != ' ' {
+				continue
+			}
+			odd := text[:i] + char + text[i+1:]
+			want := fmt.Sprintf("line %d has %s", strings.Count(text[:i], "\n")+1, name)
+			got, err := parse("/etc/s.yaml", []byte(odd), noEnv, nil)
+			same := err == nil && reflect.DeepEqual(got, plain)
+			if !same && !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("byte %d: %v, want %q", i, err, want)
+			}
+		}
 	}
 }

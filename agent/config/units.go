@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -27,6 +28,22 @@ func (d *Duration) UnmarshalText(b []byte) error {
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
 func (d Duration) String() string { return usertext.FormatDuration(time.Duration(d)) }
+
+// Set reads the short form, MIN or MIN:MAX, which the flag and the file share.
+func (d *DebounceConfig) Set(text string) error {
+	quiet, most, both := strings.Cut(text, ":")
+	var set DebounceConfig
+	err := set.Min.UnmarshalText([]byte(quiet))
+	if both && err == nil {
+		err = set.Max.UnmarshalText([]byte(most))
+	}
+	outOfOrder := both && set.Max < set.Min
+	if err != nil || set.Min <= 0 || outOfOrder {
+		return errors.New("want a time such as 1s, or the least and the most: 1s:4s")
+	}
+	*d = set
+	return nil
+}
 
 // Size is a number of bytes, written with a binary unit ("256MiB") or without one.
 type Size uint64

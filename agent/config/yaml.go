@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
@@ -12,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/oddspace"
 	"syncagent/internal/secret"
 )
 
@@ -23,9 +25,10 @@ func (r *reader) yaml(text []byte) {
 
 // document returns the only document of a file; nil if it has none, or a fault.
 func (r *reader) document(text []byte) (body ast.Node) {
+	r.spaces = oddspace.Find(text)
 	file, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
 	if y, ok := errors.AsType[yaml.Error](err); ok {
-		r.faultAt(y.GetToken(), Fault{Message: y.GetMessage()})
+		r.faultAt(y.GetToken(), Fault{Message: y.GetMessage() + r.spaces.Near(lineOf(y.GetToken()))})
 		return nil
 	}
 	if err != nil {
@@ -46,7 +49,16 @@ func (r *reader) document(text []byte) (body ast.Node) {
 }
 
 func (r *reader) fault(at ast.Node, key, format string, args ...any) {
-	r.faultAt(at.GetToken(), Fault{Key: key, Message: fmt.Sprintf(format, args...)})
+	message := fmt.Sprintf(format, args...) + r.spaces.At(lineOf(at.GetToken()))
+	r.faultAt(at.GetToken(), Fault{Key: key, Message: message})
+}
+
+// lineOf returns the line of a token, or 0 if that is unknown.
+func lineOf(t *token.Token) int {
+	if t == nil || t.Position == nil {
+		return 0
+	}
+	return t.Position.Line
 }
 
 func (r *reader) faultAt(t *token.Token, f Fault) {
@@ -64,7 +76,13 @@ func (r *reader) value(n ast.Node, s setting) {
 	if t := n.GetToken(); t != nil && s.key != "" {
 		r.places[s.key] = t.Position
 	}
+	text, single := scalar(n)
+	debounce, isDebounce := s.value.Addr().Interface().(*DebounceConfig)
 	switch {
+	case single && isDebounce:
+		if err := debounce.Set(text); err != nil {
+			r.fault(n, s.key, "%v", err)
+		}
 	case isWord(s.value.Type()):
 		r.word(n, s)
 	case s.value.Kind() == reflect.Struct:
@@ -140,7 +158,7 @@ func (r *reader) sequence(n ast.Node, s setting) {
 	in, ok := n.(*ast.SequenceNode)
 	if text, single := scalar(n); single && s.value.Type() == words {
 		r.typeset(n, text, s.key)
-		s.value.Set(reflect.ValueOf([]string{text}))
+		s.value.Set(reflect.ValueOf(s.listOf(text)))
 		return
 	}
 	if !ok {
@@ -155,6 +173,17 @@ func (r *reader) sequence(n ast.Node, s setting) {
 		r.value(item, setting{key: fmt.Sprintf("%s[%d]", s.key, i), value: list.Index(i)})
 	}
 	s.value.Set(list)
+}
+
+// listOf reads one value in the place of a list. Commas separate addresses, keys and waves, as they do in flags. In the other lists of
+// mirrors, triggers and rules, a comma belongs to the command, pattern or path.
+func (s setting) listOf(text string) []string {
+	ofEntry := strings.Contains(s.key, "[")
+	separated := !ofEntry || s.tag.Get("is") == "waves"
+	if separated && strings.Contains(text, ",") {
+		return ParseList(text)
+	}
+	return []string{text}
 }
 
 func (r *reader) word(n ast.Node, s setting) {

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +21,11 @@ import (
 const (
 	// MaxPerPeer is how many addresses of one peer are kept and dialled.
 	MaxPerPeer = 16
+
+	defaultPort = "7424"
+
+	// maxLabel is the longest part of a name in the DNS. A longer word may be a token that was pasted in the wrong place.
+	maxLabel = 63
 )
 
 // LookupTimeout is the time for looking up a name. It is no part of the time for a connection: the system's resolver waits five
@@ -66,6 +72,18 @@ func ParseAnnounce(s string) (Target, error) {
 	return t, nil
 }
 
+// WithPort adds the default port to a host name or an IP address. Anything else stays as it is, for ParseBootstrap to judge.
+func WithPort(s string) string {
+	host := strings.Trim(s, "[]")
+	address := net.JoinHostPort(host, defaultPort)
+	isName := host != "" && !strings.ContainsAny(host, ":/") && CheckHost(address) == nil
+	tooLong := slices.ContainsFunc(strings.Split(host, "."), func(label string) bool { return len(label) > maxLabel })
+	if net.ParseIP(host) != nil || isName && !tooLong {
+		return address
+	}
+	return s
+}
+
 // fromHostPort returns host:port as a multiaddr.
 func fromHostPort(s string) (ma.Multiaddr, error) {
 	host, port, err := net.SplitHostPort(s)
@@ -101,9 +119,12 @@ func ParseListen(s string) (ma.Multiaddr, error) {
 	return a, nil
 }
 
-// CheckHost returns an error if a host:port has a host that no name server can know, such as "user@db1" or "256.1.1.1".
+// CheckHost returns an error for a host, with or without a port, that no name server can know, such as "user@db1" or "256.1.1.1".
 func CheckHost(s string) error {
 	host, _, _ := net.SplitHostPort(s) // empty for a multiaddr
+	if !strings.ContainsAny(s, ":/") {
+		host = s
+	}
 	if host == "" || net.ParseIP(host) != nil {
 		return nil
 	}

@@ -94,7 +94,7 @@ func kubeObjects(text []byte) (objects []kubeObject, list bool, err error) {
 		case err != nil && isJSON:
 			return nil, false, badJSON(fromJSON, err)
 		case err != nil:
-			return nil, false, badYAML(err)
+			return nil, false, badYAML(err, text)
 		case o.Items != nil:
 			list = true
 			for _, item := range o.Items {

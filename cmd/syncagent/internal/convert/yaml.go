@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"regexp"
@@ -14,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"syncagent/internal/oddspace"
 )
 
 // Aliases let a small text stand for a huge or endless one. These limits bound what the reader visits.
@@ -62,7 +65,7 @@ func parseYAML(text []byte) (documents []*yaml.Node, err error) {
 			return documents, nil
 		}
 		if err != nil {
-			return nil, badYAML(err)
+			return nil, badYAML(err, text)
 		}
 		documents = append(documents, n.Content...)
 	}
@@ -304,8 +307,10 @@ func scalarText(n *yaml.Node) (string, error) {
 var quoted = regexp.MustCompile("`[^`]*`|(anchor|alias) '[^']*'")
 
 // badYAML describes an error without the values that it quotes.
-func badYAML(err error) error {
+func badYAML(err error, input []byte) error {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "unmarshal errors:")), " ")
-	return errorf("%s", quoted.ReplaceAllString(text, "$1"))
+	line := 1
+	_, _ = fmt.Sscanf(text, "line %d:", &line) // the parser does not name the first line
+	return errorf("%s%s", quoted.ReplaceAllString(text, "$1"), oddspace.Find(input).Near(line))
 }

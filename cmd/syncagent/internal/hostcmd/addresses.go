@@ -45,18 +45,18 @@ func CheckPeers(given []string) ([]string, error) {
 		if len(a) > acl.MaxAddress || strings.ContainsFunc(a, func(c rune) bool { return c <= ' ' || c > '~' }) {
 			return nil, cli.Usagef("--peer %.80q: want at most %d ASCII characters, without spaces", a, acl.MaxAddress)
 		}
-		if err := cmp.Or(peeraddr.CheckBootstrap(a), peeraddr.CheckHost(a)); err != nil {
+		if err := cmp.Or(peeraddr.CheckHost(a), peeraddr.CheckBootstrap(a)); err != nil {
 			return nil, cli.Usagef("--peer: %v", err)
 		}
 	}
 	return peers, nil
 }
 
-// trimPeers removes the spaces that people type after a comma.
+// trimPeers removes the spaces that people type after a comma, and adds the default port to a host without one.
 func trimPeers(given []string) (peers []string) {
 	for _, a := range given {
 		if trimmed := strings.TrimSpace(a); trimmed != "" {
-			peers = append(peers, trimmed)
+			peers = append(peers, peeraddr.WithPort(trimmed))
 		}
 	}
 	return peers

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,8 +24,6 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
 )
-
-const defaultPort = "7424"
 
 // fleetFlags have a meaning only with --fleet.
 var fleetFlags = []string{"peer", "until", "hosts", "group", "policy", "no-invitation"}
@@ -154,10 +151,6 @@ func (o *fleetOptions) plan(now time.Time) (p fleetPlan, err error) {
 // fleetPeers returns the addresses of --peer, with the default port where they have none.
 func fleetPeers(given []string) (peers []string, err error) {
 	for _, a := range trimPeers(given) {
-		bare := strings.Trim(a, "[]")
-		if net.ParseIP(bare) != nil || !strings.ContainsAny(a, ":/") {
-			a = net.JoinHostPort(bare, defaultPort)
-		}
 		if _, err := CheckPeers([]string{a}); err != nil {
 			return nil, err
 		}
