@@ -14,6 +14,7 @@ import (
 
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 	"syncagent/sync/wave"
@@ -264,10 +265,10 @@ func (c *Config) checkTriggers(k *check) {
 	}
 }
 
-// prefixesOverlap reports whether one of two prefixes covers the other.
+// prefixesOverlap reports whether one of two prefixes covers the other, on some host.
 func prefixesOverlap(a, b string) bool {
 	a, err := record.CleanPrefix(a)
-	return err == nil && record.Overlap(a, b)
+	return err == nil && selfpath.Overlap(a, b)
 }
 
 // Title is the trigger's name, or its path. It names the trigger over restarts.

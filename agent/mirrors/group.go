@@ -11,12 +11,17 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
 
 // group are the mirrors and templates of one configuration.
-type group struct{ list []*Mirror }
+type group struct {
+	list    []*Mirror
+	hasSelf bool   // they depend on the name of this host
+	name    string // with hasSelf, the one that they were made for; empty: it had none
+}
 
 // recipe is all that a mirror of the configuration is made of, beside settings that need a restart of the agent.
 type recipe struct {
@@ -50,11 +55,13 @@ func (g *group) keepUnchanged(earlier *group) {
 
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
 // stays closed. An invalid trigger file holds up neither the other triggers nor the files. Nor does a triggers_dir that hangs.
-func (s *Set) build(c *config.Config) (*group, error) {
+func (s *Set) build(written *config.Config) (*group, error) {
+	g := &group{}
+	self := s.selfOf(g)
+	c, patterns := self.config(written)
 	files, hung := s.disk.survey(c)
 	answering := *c
 	answering.Templates = slices.DeleteFunc(slices.Clone(c.Templates), func(t config.TemplateConfig) bool { return hung[t.Destination] })
-	g := &group{}
 	roots, taken := []string{}, c.OwnFiles()
 	for dir := range files {
 		if !hung[dir] {
@@ -74,7 +81,12 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, "mirror", mc.Title())
 		setup.Exclude = answering.RenderedBelow(mc.Dir)
-		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].specs)
+		setup.Pattern = patterns[i]
+		triggers, unnamed := self.Triggers(mc, slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].specs))
+		if unnamed != nil { // a trigger would miss the first files
+			continue
+		}
+		setup.Triggers = triggers
 		if err := files[mc.TriggersDir].err; err != nil {
 			setup.Unread = err.Error()
 		}
@@ -164,7 +176,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 	prefix, err := record.CleanPrefix(prefix)
 	for _, s := range specs {
-		if err == nil && record.Overlap(prefix, s.Path) {
+		if err == nil && selfpath.Overlap(prefix, s.Path) {
 			some = append(some, s)
 		}
 	}

@@ -66,6 +66,7 @@ type Setup struct {
 	StateDir string         // for journals, outside of all mirrors
 	Service  string         // the name of the service that this process is; empty: it has none
 	Host     string         // names conflict copies
+	Pattern  string         // the prefix as it is written, see mirror.Options
 	Exclude  []string       // patterns, in addition to those of the settings
 	Triggers []trigger.Spec // in addition to on_change
 	Unread   string         // why there may be more triggers, which cannot be read; empty: there are none

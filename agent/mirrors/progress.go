@@ -30,6 +30,9 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 
 // progress returns how far the last of all mirrors is that hold a path.
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
+	if s.awaitsName(q.Path) {
+		all = fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
+	}
 	files := s.services.files(q.PathVersion)
 	for _, one := range s.current().list {
 		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot()}

@@ -168,9 +168,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		} else {
 			rest = 0
 		}
-		for _, q := range answer.Msg.GetQuestions() {
-			answers = append(answers, one.answer(q))
-		}
+		answers = one.answerAll(ctx, c, answer.Msg.GetQuestions())
 		if command := answer.Msg.GetCommand(); command != nil {
 			result, err = one.do(ctx, command)
 			if e := kv.ErrorOf(err); e != nil {
@@ -224,6 +222,34 @@ var ErrSuperseded = errors.New("another mirror takes its place")
 func endedOnPurpose(ctx context.Context) bool {
 	cause := context.Cause(ctx)
 	return errors.Is(cause, interrupt.ErrSignal) || errors.Is(cause, ErrHangup) || errors.Is(cause, ErrSuperseded) || isEarlierInterrupt(cause)
+}
+
+// answerAll answers the agent's questions. A mirror that has just got its read right tries again at once, and reports no fault: that would
+// end a --wait that follows the change of the policy.
+func (one *Mirror) answerAll(ctx context.Context, c *client.Client, questions []*apiv1.MirrorQuestion) (answers []*apiv1.MirrorAnswer) {
+	recovers := one.hasGotReadRight(ctx, c)
+	if recovers {
+		one.RetryNow()
+	}
+	for _, q := range questions {
+		if recovers && one.Takes(q.GetPath()) {
+			onItsWay := fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
+			answers = append(answers, onItsWay.message(q))
+		} else {
+			answers = append(answers, one.answer(q))
+		}
+	}
+	return answers
+}
+
+// hasGotReadRight reports whether the mirror of a prefix has failed for lack of a right that it has by now.
+func (one *Mirror) hasGotReadRight(ctx context.Context, c *client.Client) bool {
+	s := one.Mirror.Status()
+	if one.mode != string(mirror.ModePull) || s.State != mirror.StateFailing || codeOf(s.Failure) != api.CodeDenied {
+		return false
+	}
+	_, err := c.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: s.Prefix}))
+	return err == nil
 }
 
 func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {

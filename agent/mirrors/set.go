@@ -71,6 +71,7 @@ type Set struct {
 	replaced pause.Signal // there is a next group
 	stateDir string
 	disk     paths
+	name     hostName
 	raised   alarmTexts  // at the last look
 	left     atomic.Bool // see SayLeft
 
@@ -112,7 +113,7 @@ func (s *Set) Replace(c *config.Config) error {
 	}
 	last := s.last()
 	next.keepUnchanged(last)
-	if slices.Equal(next.list, last.list) {
+	if slices.Equal(next.list, last.list) && next.hasSelf == last.hasSelf {
 		s.config = c
 		return nil
 	}
@@ -191,7 +192,7 @@ func (s *Set) Run(ctx context.Context) error {
 		every time.Duration
 		do    func()
 	}{
-		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick},
+		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
 	} {
 		all.Go(func() error {

@@ -25,6 +25,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 	}
 	o := mirror.Options{
 		Prefix:       mc.Prefix,
+		Pattern:      s.Pattern,
 		Dir:          mc.Dir,
 		StateDir:     s.StateDir,
 		Mode:         mirror.Mode(mc.Mode),

@@ -55,11 +55,12 @@ func (s *service) ResumePeers(ctx context.Context, _ *connect.Request[apiv1.Resu
 	return connect.NewResponse(&apiv1.ResumePeersResponse{}), nil
 }
 
-func (s *service) ID(context.Context, *connect.Request[apiv1.IDRequest]) (*connect.Response[apiv1.IDResponse], error) {
+func (s *service) ID(ctx context.Context, _ *connect.Request[apiv1.IDRequest]) (*connect.Response[apiv1.IDResponse], error) {
 	r := &apiv1.IDResponse{Name: s.Name, PeerId: s.Self.String(), Addrs: s.Options.Peers.Addrs()}
 	if s.Alias != nil {
 		r.Name = cmp.Or(s.Alias(), r.Name)
 	}
+	r.Self = access.CallerOf(ctx).NameIn(s.Store.Policy(), s.Self)
 	if book, ok := s.Options.Peers.(fleet.AddressBook); ok {
 		r.Members = book.MemberAddrs()
 	}

@@ -205,6 +205,7 @@ type Status struct {
 	Pending     int       // paths that are not as wanted
 	LastError   string    // why the state is not ok
 	Cause       string    // of LastError, in one stable word; empty: the state says all
+	Failure     error     // behind LastError; it counts only in StateFailing
 	LastOutput  string    // of the check or trial that refused a change, up to an hour ago; the last 1,000 bytes
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
@@ -417,6 +418,7 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()
 		s.State, s.LastError, s.Cause = state, err.Error(), why
+		s.Failure = err
 	})
 	return state, changed
 }

@@ -30,6 +30,9 @@ type Options struct {
 	Prefix   string // of the source; not part of the files' names
 	Dir      string // the root; made if it is missing and no journal says otherwise
 	StateDir string // where journals are kept, outside of any mirror
+	// Pattern is Prefix as it was written, if it had {self} for the name of this host. The mirror then starts over in a directory
+	// that it has had under another name.
+	Pattern string
 	// File is, if not empty, the name of the only file in Dir that is mirrored. Then others may write into Dir, too, and other
 	// mirrors may have their root there, above or below. For ModePull and SwapFiles only.
 	File     string

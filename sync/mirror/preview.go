@@ -37,6 +37,9 @@ const (
 // Preview returns what Once would do now, in the order of the paths. It changes nothing, neither on disk nor in the journal,
 // and may run beside a running mirror. Errors: those of the source and of the disk, and ErrHalted.
 func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
+	if m.formerPrefix() != "" {
+		return m.PreviewReset(ctx)
+	}
 	j, err := journal.Peek(m.disk, m.journalPath)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,9 @@ func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
 func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) {
+	if err := m.leaveFormerPrefix(j); err != nil {
+		return nil, err
+	}
 	asked := m.reset.Swap(false)
 	how := m.continuation(j)
 	if asked || j.Removed() || how == startsOver {
@@ -161,7 +165,7 @@ func (m *Mirror) Reset() bool {
 // Withdraw takes the marker out of the directory of a mirror that has no files and does not run, so that another mirror can have it.
 // With remove the directory goes as well, if it is empty then. In all other cases Withdraw does nothing.
 func (m *Mirror) Withdraw(remove bool) (err error) {
-	root, err := rootdir.Open(rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, ReadOnly: true})
+	root, err := rootdir.Open(rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: cmp.Or(m.formerPrefix(), m.o.Prefix), ReadOnly: true})
 	if err != nil || root == nil {
 		return nil //nolint:nilerr // it is no directory of this mirror
 	}

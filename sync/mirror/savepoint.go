@@ -163,15 +163,17 @@ func HasMarker(dir string) bool {
 // RemoveLeftovers removes those files of a stopped mirror that goes selects, unless somebody has edited them. Goes gets the relative
 // path, and whether the value has a TTL. A mirror that gets the journal later has never had these files. It needs a savepoint.
 func (d StateDir) RemoveLeftovers(goes func(path string, expires bool) bool) error {
-	return d.endLeftovers(goes, func(top *tree.Tree, generation, path string) error {
-		if err := top.Remove(filepath.Join(generation, path)); err != nil {
-			return err
-		}
-		if to, _ := top.Root.Readlink(layout.First(path)); to == layout.LiveLink+"/"+path { // it leads nowhere now
-			return top.Remove(path)
-		}
-		return nil
-	})
+	return d.endLeftovers(goes, removeLeftover)
+}
+
+func removeLeftover(top *tree.Tree, generation, path string) error {
+	if err := top.Remove(filepath.Join(generation, path)); err != nil {
+		return err
+	}
+	if to, _ := top.Root.Readlink(layout.First(path)); to == layout.LiveLink+"/"+path { // it leads nowhere now
+		return top.Remove(path)
+	}
+	return nil
 }
 
 // RewriteLeftover is RemoveLeftovers for a mirror of one file that must not go missing. The file gets this content instead, and keeps

@@ -5012,7 +5012,9 @@ type IDResponse struct {
 	// Multiaddresses actually listened on, with /p2p/ID.
 	Addrs []string `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"`
 	// Addresses of some other members, with /p2p/ID, at which a new host can join.
-	Members       []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	Members []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	// What {self} stands for: the name in the policy of the caller's identity over TLS, and otherwise of this host. Empty: it has none.
+	Self          string `protobuf:"bytes,5,opt,name=self,proto3" json:"self,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5073,6 +5075,13 @@ func (x *IDResponse) GetMembers() []string {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *IDResponse) GetSelf() string {
+	if x != nil {
+		return x.Self
+	}
+	return ""
 }
 
 type LeaveRequest struct {
@@ -10529,13 +10538,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\x12\x1a\n" +
 	"\breleased\x18\x1e \x01(\x03R\breleased\"\v\n" +
-	"\tIDRequest\"i\n" +
+	"\tIDRequest\"}\n" +
 	"\n" +
 	"IDResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05addrs\x18\x03 \x03(\tR\x05addrs\x12\x18\n" +
-	"\amembers\x18\x04 \x03(\tR\amembers\"W\n" +
+	"\amembers\x18\x04 \x03(\tR\amembers\x12\x12\n" +
+	"\x04self\x18\x05 \x01(\tR\x04self\"W\n" +
 	"\fLeaveRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\"\xd3\x01\n" +

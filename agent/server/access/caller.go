@@ -59,6 +59,17 @@ func (c *Caller) Unrestricted() bool {
 	return ok
 }
 
+// NameIn returns what {self} stands for in the rules of the caller, on the agent with this key; empty: nothing.
+func (c *Caller) NameIn(p *acl.Policy, agent record.PublicKey) string {
+	switch rights := c.Rights.(type) {
+	case identityRights:
+		return p.Alias(record.PublicKey(rights))
+	case everything, localRights:
+		return p.Alias(agent)
+	}
+	return ""
+}
+
 type callerKey struct{}
 
 // WithCaller returns a context for requests that c makes.

@@ -1,6 +1,7 @@
 package mirrorcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -42,12 +43,20 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	}
 	var faults error // of the files of triggers
 	given := f       // openMirror changes the patterns for a single value
+	name := newHostName(ctx, client, &f.fileFlags)
 	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (m *mirrors.Mirror, err error) {
-		m, faults, err = openMirror(ctx, env, client, prefix, dir, &f)
+		ownPrefix, ownDir := prefix, dir
+		if err := f.onThisHost(name, &ownPrefix, &ownDir); err != nil {
+			return nil, err
+		}
+		m, faults, err = openMirror(ctx, env, client, ownPrefix, ownDir, &f)
 		return m, err
 	})
+	if name.awaitFirst(ctx, env, err) {
+		return followPrefix(ctx, env, client, prefix, dir, given, before)
+	}
 	if err != nil {
-		return err
+		return cmp.Or(ctx.Err(), err)
 	}
 	m.TakeOver(before)
 	ctx, cancel := env.WithStreamTimeout(ctx)
@@ -55,6 +64,10 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	serving, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	endReports := func() {}
+	if name.used != "" {
+		endReports = m.HandOver()
+		go name.supersede(serving, stop)
+	}
 	if faults != nil {
 		endReports = m.HandOver()
 		go func() {
@@ -89,8 +102,8 @@ func awaitRepair(ctx context.Context, dir string, faults error) bool {
 	return false
 }
 
-// followTemplate keeps the file of a template until ctx ends.
-func followTemplate(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {
+// followTemplate keeps the file of a template until ctx ends. Before is as for followPrefix.
+func followTemplate(ctx context.Context, env *cli.Env, from, file string, f renderOptions, before *mirrors.Mirror) error {
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
 	t, store, err := templateFrom(env, from, file, f)
 	if err != nil {
@@ -100,18 +113,37 @@ func followTemplate(ctx context.Context, env *cli.Env, from, file string, f rend
 	if err != nil {
 		return err
 	}
+	name := newHostName(ctx, store.Client, &f.fileFlags)
 	m, err := mirrors.Start(ctx, ownAgent(env, store.Client), standIn, func() (*mirrors.Mirror, error) {
+		own := *t
+		if err := name.template(&own, &store); err != nil {
+			return nil, err
+		}
 		if isSpecial(file) {
 			return nil, cli.Usagef("--follow needs a regular file, which %s is not", file)
 		}
-		return openTemplate(env, *t, store, f)
+		return openTemplate(env, own, store, f)
 	})
+	if name.awaitFirst(ctx, env, err) {
+		return followTemplate(ctx, env, from, file, f, before)
+	}
 	if err != nil {
-		return err
+		return cmp.Or(ctx.Err(), err)
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	return serveMirror(ctx, env, store.Client, m)
+	serving, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	m.TakeOver(before)
+	if name.used != "" {
+		endReports := m.HandOver()
+		defer endReports()
+		go name.supersede(serving, stop)
+	}
+	if err := serveMirror(serving, env, store.Client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
+		return err
+	}
+	return followTemplate(ctx, env, from, file, f, m)
 }
 
 // ownAgent returns the client if its agent is on this host, and else nil.

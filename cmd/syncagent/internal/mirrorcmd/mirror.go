@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -24,6 +25,20 @@ type mirrorOptions struct {
 	fileFlags
 	settings     config.MirrorConfig
 	once, dryRun bool
+
+	literal bool         // {self} is no name, as for import
+	self    mirrors.Self // see onThisHost
+	pattern string       // the prefix as it is written
+}
+
+// onThisHost puts the name of this host in place of {self} in the arguments, and has newMirror do so for the triggers.
+func (f *mirrorOptions) onThisHost(name *hostName, prefix, dir *string) error {
+	if f.literal {
+		return nil
+	}
+	f.self = name.Self
+	f.pattern = *prefix
+	return f.self.Mirror(prefix, dir)
 }
 
 // follows reports whether this process keeps the files until it is stopped.
@@ -47,7 +62,8 @@ func Mirror(env *cli.Env) *cobra.Command {
 /certs/web/tls.key becomes DIR/web/tls.key. Each file always has the complete content of one
 version. The mirror removes only files that it wrote, and reverts local changes to them,
 unless --drift says keep or report. If PREFIX is one path, DIR is its file, such as
-/etc/ssl/tls.key, or the directory for it.
+/etc/ssl/tls.key, or the directory for it. {self} in PREFIX and DIR stands for the name of this
+host in the policy.
 
 With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
 and deletes the paths of removed files. With --mode both, changes go both ways; of two
@@ -115,6 +131,7 @@ func Push(ctx context.Context, env *cli.Env, prefix, dir string, include, exclud
 	f := newMirrorOptions()
 	f.settings.Mode, f.settings.PreserveMode = string(mirror.ModePush), true
 	f.settings.Include, f.settings.Exclude = include, exclude
+	f.literal = true
 	return keepDirectory(ctx, env, prefix, dir, f)
 }
 
@@ -137,6 +154,9 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	}
 	if f.service != "" {
 		return startMirrorService(ctx, env, client, prefix, dir, f)
+	}
+	if err := f.onThisHost(newHostName(ctx, client, &f.fileFlags), &prefix, &dir); err != nil {
+		return err
 	}
 	selects := len(f.settings.Include)+len(f.settings.Exclude) > 0
 	m, faults, err := openMirror(ctx, env, client, prefix, dir, &f)
@@ -172,6 +192,13 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 
 // startMirrorService has a service of systemd keep the files.
 func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) error {
+	from := prefix // the service keeps {self}, and follows the name
+	to, err := filepath.Abs(dir)
+	if err != nil {
+		return cli.ReadFailure("directory", dir, err)
+	}
+	name := newHostName(ctx, client, &f.fileFlags)
+	_ = name.Mirror(&prefix, &dir) // without a name yet, the service waits for one
 	m, _, err := newMirror(env, client, prefix, dir, f)
 	if err != nil {
 		return err
@@ -180,11 +207,11 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 	if err != nil {
 		return err
 	}
-	to, target := m.Status().Dir, m.Status().Dir
+	target := m.Status().Dir
 	if root != dir { // it names a single file
-		target = filepath.Dir(to)
+		target = filepath.Dir(target)
 	}
-	return startService(env, f.fileFlags, prefix, to, target)
+	return startService(env, f.fileFlags, name, from, to, target)
 }
 
 // openMirror is newMirror for a prefix or a single value. For that it changes the patterns in f.
@@ -195,6 +222,7 @@ func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix
 	}
 	above, root, err := singleFile(ctx, client, m, dir, f)
 	if err == nil && above != prefix {
+		f.pattern = path.Dir(f.pattern)
 		m, faults, err = newMirror(env, client, above, root, *f)
 	}
 	if err == nil && faults != nil {
@@ -215,6 +243,7 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 		return nil, s, cli.ReadFailure("directory", dir, err)
 	}
 	set.Prefix, set.Name = prefix, set.Dir
+	s.Pattern = f.pattern
 	if set.ConflictCopy {
 		s.Host, err = os.Hostname()
 		if err != nil {
@@ -240,8 +269,12 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 		if faults != nil {
 			s.Unread = faults.Error()
 		}
+		s.Triggers, err = f.self.Triggers(set, s.Triggers)
+		if err != nil {
+			return nil, nil, err
+		}
 		for _, t := range s.Triggers { // it may be for another mirror with the same directory
-			if !record.Overlap(prefix, t.Path) {
+			if !selfpath.Overlap(prefix, t.Path) {
 				env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/safepath"
+	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -45,7 +46,8 @@ func Render(env *cli.Env) *cobra.Command {
 
 The template uses the syntax of Go's text/template and the functions of consul-template, or those
 of confd with --functions confd. TEMPLATE is a file, or with --from-store the path of a value;
-such a template sees no files and no environment variables.
+such a template sees no files and no environment variables. {self} in TEMPLATE, FILE and --prefix
+stands for the name of this host in the policy.
 
 All values are read from one state of the store. If a value that the template needs is missing,
 nothing is written, and the exit code is 3. --dry-run prints what would change in FILE, as a
@@ -157,6 +159,9 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	f.template.ChangeConfig = config.ChangeConfig{Timeout: config.Duration(trigger.DefaultTimeout)} // ignored flags cannot be wrong
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
 	if err == nil {
+		err = newHostName(ctx, store.Client, &f.fileFlags).template(t, &store)
+	}
+	if err == nil {
 		err = checkSource(t)
 	}
 	if err != nil {
@@ -192,7 +197,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		return cli.ReadFailure("file", file, err)
 	}
 	if f.follow && f.service == "" {
-		return followTemplate(ctx, env, from, file, f)
+		return followTemplate(ctx, env, from, file, f, nil)
 	}
 	if isSpecial(file) && !f.dryRun {
 		return renderInto(ctx, env, from, file, f)
@@ -201,20 +206,27 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	if err != nil {
 		return err
 	}
+	host := newHostName(ctx, store.Client, &f.fileFlags)
+	if err := host.template(t, &store); err != nil && f.service == "" { // a service waits for a name
+		return err
+	}
 	m, err := openTemplate(env, *t, store, f)
 	if err != nil {
 		return err
 	}
-	file = m.Template().Path()
 	if f.service != "" {
+		if !selfpath.In(file) { // else the service keeps it, and follows the name
+			file = m.Template().Path()
+		}
 		if !t.FromStore {
 			from, err = filepath.Abs(from)
 			if err != nil {
 				return cli.ReadFailure("template", from, err)
 			}
 		}
-		return startService(env, f.fileFlags, from, file, file)
+		return startService(env, f.fileFlags, host, from, file, m.Template().Path())
 	}
+	file = m.Template().Path()
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	if err := checkRendering(ctx, env, t, store); err != nil {

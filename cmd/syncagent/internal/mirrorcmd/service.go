@@ -24,7 +24,7 @@ import (
 
 // startService has systemd run a command from now on, whose flags are known to be valid. Target is the directory that the mirror
 // will keep, or the file of the template.
-func startService(env *cli.Env, f fileFlags, from, to, target string) error {
+func startService(env *cli.Env, f fileFlags, host *hostName, from, to, target string) error {
 	cmd, name := f.cmd, f.service
 	s := unit.Service{Kind: cmd.Name(), Name: name, From: from, To: to}
 	if err := unit.CheckName("--service", name); err != nil {
@@ -74,6 +74,8 @@ func startService(env *cli.Env, f fileFlags, from, to, target string) error {
 	if _, err := systemd.Ctl(cmd.Context(), restart...); err != nil || away != nil {
 		return err
 	}
+	s.From = host.expand(s.From)
+	s.To = host.expand(s.To)
 	return noteService(cmd.Context(), env, &s)
 }
 

@@ -10,6 +10,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/selfpath"
 )
 
 // ServicesRemove returns the command `syncagent services remove`.
@@ -42,6 +44,12 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 	s := all[0]
 	if s.OfGroup {
 		return errOfGroup(&s)
+	}
+	if selfpath.In(s.To) && len(userfile.Existing(s.To)) == 0 {
+		if self, err := askName(ctx, env.Agent()); err == nil { // without a name it has no files
+			s.From = selfpath.Expand(s.From, self)
+			s.To = selfpath.Expand(s.To, self)
+		}
 	}
 	if err := s.Remove(ctx); err != nil {
 		return err

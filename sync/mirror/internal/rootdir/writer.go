@@ -73,19 +73,24 @@ func exists(name string) bool {
 	return err == nil
 }
 
+// PrefixOf returns the prefix that the marker of a directory names; empty: it has none.
+func PrefixOf(dir string) string { return markerIn(filepath.Join(dir, layout.Marker)).Prefix }
+
 // reachIn returns the reach in a marker, and that of all files if it cannot be read.
-func reachIn(name string) Reach {
+func reachIn(name string) Reach { return markerIn(name).Reach }
+
+func markerIn(name string) marker {
 	f, err := safepath.Open(name)
 	if err != nil {
-		return Reach{}
+		return marker{}
 	}
 	defer f.Close() //nolint:errcheck // opened for reading
 	text, err := io.ReadAll(io.LimitReader(f, maxMarker))
 	var m marker
 	if err != nil || json.Unmarshal(bytes.TrimPrefix(text, []byte(markerComment)), &m) != nil {
-		return Reach{}
+		return marker{}
 	}
-	return m.Reach
+	return m
 }
 
 // Rendered reports whether a template has rendered a file, and whether that template is running.
