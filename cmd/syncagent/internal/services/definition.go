@@ -10,15 +10,15 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 )
 
 // Self stands for the name of each host in prefixes, sources and destinations, as it does in the policy.
-const Self = "{self}"
+const Self = selfpath.Word
 
 // stateFlag gives a service the state of its destination. No definition can set it.
 const stateFlag = "state-dir"
@@ -96,7 +96,7 @@ func (d *Definition) keepsEdits() bool {
 }
 
 // HasSelf reports whether the definition differs from host to host.
-func (d *Definition) HasSelf() bool { return strings.Contains(d.From+d.To+d.Flags["prefix"], Self) }
+func (d *Definition) HasSelf() bool { return selfpath.In(d.From, d.To, d.Flags["prefix"]) }
 
 // On returns the definition for the host with this name in the policy. The name cannot lead a path anywhere else.
 func (d *Definition) On(name string) (Definition, error) {
@@ -105,13 +105,15 @@ func (d *Definition) On(name string) (Definition, error) {
 		return *d, nil
 	case name == "":
 		return *d, fmt.Errorf("%s has %s, and the policy has no name for this host yet", d, Self)
-	case strings.Contains(name, "/"), strings.HasPrefix(name, "."):
+	case !selfpath.IsName(name):
 		return *d, errors.New("the name of this host is not one segment of a path")
 	}
 	own := *d
-	own.From, own.To, own.Flags = strings.ReplaceAll(d.From, Self, name), strings.ReplaceAll(d.To, Self, name), maps.Clone(d.Flags)
+	own.From = selfpath.Expand(d.From, name)
+	own.To = selfpath.Expand(d.To, name)
+	own.Flags = maps.Clone(d.Flags)
 	if prefix, has := d.Flags["prefix"]; has {
-		own.Flags["prefix"] = strings.ReplaceAll(prefix, Self, name)
+		own.Flags["prefix"] = selfpath.Expand(prefix, name)
 	}
 	if err := own.check(); err != nil {
 		return own, fmt.Errorf("%s: %w", d, err)

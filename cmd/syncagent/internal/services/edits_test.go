@@ -428,3 +428,38 @@ func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
 		}
 	}
 }
+
+func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
+	testslow.Mark(t)
+	f := newFleet(t)
+	f.do("put", "/t/key", `{{ key "/app/conf" }}`)
+	f.do("put", "/t/list", `{{ range ls "/app" }}{{ .Value }}{{ end }}`)
+	file := filepath.Join(f.top, "services.yaml")
+	must(t, os.WriteFile(file, []byte(strings.ReplaceAll(`"@green":
+  mirrors:
+    - {name: certs, prefix: /p0, dir: 'SRV/certs'}
+    - {name: app, prefix: /app, dir: 'SRV/app', on_change: 'cp $HOME/srv/app/conf $HOME/srv/loaded'}
+  templates:
+    - {name: key, source: /t/key, from_store: true, destination: 'SRV/key'}
+    - {name: list, source: /t/list, from_store: true, destination: 'SRV/list', check: 'test -s $HOME/srv/list', check_in_place: true}
+`, "SRV", f.top+"/{self}/srv")), 0o600))
+	f.do("services", "apply", file)
+	late := f.hosts[1]
+	must(t, os.WriteFile(f.top+"/policy", []byte(strings.Replace(f.do("acl", "show"), "@green spare", "@green spare b", 1)), 0o600))
+	f.do("acl", "apply", f.top+"/policy")
+	awaitText := func(name, want string) {
+		f.eventually(func() string {
+			if text, _ := os.ReadFile(filepath.Join(late.dir, name)); !strings.Contains(string(text), want) {
+				return name + " lacks " + want
+			}
+			return ""
+		})
+	}
+	awaitText("state/memory.json", `"in_force_for":["@green"]`)
+	awaitText("srv/certs/only0", "of prefix 0")
+
+	f.do("put", "/app/conf", "at last")
+	for _, name := range []string{"srv/loaded", "srv/key", "srv/list"} {
+		awaitText(name, "at last")
+	}
+}

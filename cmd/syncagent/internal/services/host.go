@@ -8,7 +8,9 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
@@ -103,7 +105,21 @@ func (h *host) load(shown *apiv1.ShowResponse) (err error) {
 	}
 	h.groups, err = h.trust.groups()
 	if err != nil {
-		return cmp.Or(h.doubt, err)
+		return cmp.Or(h.doubt, h.unnotedInvitation(), err)
+	}
+	if len(h.groupsAmong(h.Groups)) < len(h.groups) {
+		h.Entered = time.Now().UnixMilli()
+	}
+	h.Groups = h.groups
+	return nil
+}
+
+// unnotedInvitation returns an error if this host has got another invitation since it opted in. Root does not take that by itself: the
+// agent's user may be able to write its file.
+func (h *host) unnotedInvitation() error {
+	invitation, unread := h.cfg.ReadInvitation()
+	if unread == nil && !slices.Contains(h.Invitations, publicKeyOf(invitation.Key)) {
+		return errors.New("this host has another invitation than when it opted in: if that is right, run `syncagent services enable`")
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/pause"
+	"syncagent/internal/selfpath"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -103,7 +104,7 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 		groups = slices.Compact(slices.Sorted(slices.Values(append(groups, h.InForceFor...))))
 	}
 	_ = h.makeUnits(ctx, false) // it takes over their state; one that does not start may be about to be replaced
-	err = h.change(ctx, all, func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, refusal{} })
+	err = h.change(ctx, all, h.comesLateTo(s), func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, refusal{} })
 	if err == nil {
 		_ = h.follow(ctx, true) // the file is in force, and the report has the error
 	}
@@ -162,9 +163,9 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 		if err != nil {
 			return err
 		}
-		return h.change(ctx, staying, func() {})
+		return h.change(ctx, staying, true, func() {})
 	}
-	err := h.change(ctx, want, func() { h.Refused = refusal{} })
+	err := h.change(ctx, want, true, func() { h.Refused = refusal{} })
 	if err != nil && ctx.Err() == nil {
 		h.Refused = change
 	}
@@ -180,15 +181,15 @@ func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []st
 	byHand := map[unit.Service]string{}
 	for _, s := range present {
 		if !s.OfGroup {
-			s.To = filepath.Clean(s.To)
+			s.To = h.place(s.To)
 			byHand[s] = s.Unit() + ", which was made by hand"
 		}
 	}
 	for i := range h.cfg.Mirrors {
-		byHand[unit.Service{Kind: unit.Mirror, To: filepath.Clean(h.cfg.Mirrors[i].Dir)}] = "a mirror in " + h.cfg.File
+		byHand[unit.Service{Kind: unit.Mirror, To: h.place(h.cfg.Mirrors[i].Dir)}] = "a mirror in " + h.cfg.File
 	}
 	for i := range h.cfg.Templates {
-		byHand[unit.Service{Kind: unit.Render, To: filepath.Clean(h.cfg.Templates[i].Destination)}] = "a template in " + h.cfg.File
+		byHand[unit.Service{Kind: unit.Render, To: h.place(h.cfg.Templates[i].Destination)}] = "a template in " + h.cfg.File
 	}
 	for _, d := range all {
 		known := len(clashes)
@@ -203,4 +204,9 @@ func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []st
 	}
 	slices.Sort(clashes)
 	return rest, clashes, nil
+}
+
+// place returns where a destination that was set up by hand lies on this host.
+func (h *host) place(destination string) string {
+	return filepath.Clean(selfpath.Expand(destination, cmp.Or(h.Name, Self)))
 }

@@ -266,3 +266,25 @@ func TestDirectoryCanGetAnotherPrefix(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFreshFileRunsCommandsWithoutValues(t *testing.T) {
+	for age, want := range map[time.Duration]bool{time.Hour: false, -time.Hour: true} {
+		h := newHost(t, "")
+		var tried mirror.SettingsTrial
+		readTrial = func(d mirror.StateDir) (mirror.SettingsTrial, error) {
+			tried, _ = d.Trial()
+			return h.verdict(d)
+		}
+		must(t, h.take(signed(uint64(time.Now().Add(-age).UnixMilli()), "a, on_change: reload")))
+		if tried.Load != want {
+			t.Errorf("a file of the age %s runs the command: %t", age, tried.Load)
+		}
+	}
+}
+
+func TestReplacedInvitationNamesTheRemedy(t *testing.T) {
+	h := newHost(t, "withdrawn")
+	wantText(t, fmt.Sprint(h.look()), "does not admit")
+	h.writeKey(h.cfg.InvitationFile(), "renewed")
+	wantText(t, fmt.Sprint(h.look()), "syncagent services enable")
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -33,8 +34,9 @@ func (f *failure) Error() string { return strings.TrimSpace(f.brief + "\n" + f.d
 // hidden returns a failure whose cause stays on this host.
 func hidden(brief string, cause error) *failure { return &failure{brief, cause.Error()} }
 
-// prove returns nil when all services have recorded a pass, and else the refusal of one of them.
-func prove(ctx context.Context, all []Definition) error {
+// prove returns nil when all services have recorded a pass, and else the refusal of one of them. The refusal of an excused template does
+// not count: unlike a mirror, it cannot pass without a file.
+func prove(ctx context.Context, all []Definition, excused func(*Definition) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, maxStart)
 	defer cancel()
 	refusedSince := make([]time.Time, len(all))
@@ -46,6 +48,9 @@ func prove(ctx context.Context, all []Definition) error {
 				return hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err)
 			}
 			refused := t.Verdict.Result == progress.ResultRefused
+			if refused && all[i].Kind == unit.Render && excused(&all[i]) {
+				continue
+			}
 			if !refused {
 				refusedSince[i] = time.Time{}
 			}

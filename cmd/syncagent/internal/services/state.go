@@ -41,6 +41,9 @@ type memory struct {
 	Since       int64    `json:"since,omitempty"` // when it opted in, in Unix milliseconds as serials are; 0: under an earlier release
 	Name        string   `json:"name,omitempty"`  // the last one that it had in the policy
 
+	Groups  []string `json:"groups,omitempty"`  // at the last look
+	Entered int64    `json:"entered,omitempty"` // when it last entered one of them, as Since
+
 	Policy    []byte `json:"policy,omitempty"`    // the newest that was verified
 	Handovers []byte `json:"handovers,omitempty"` // that were followed
 

@@ -76,8 +76,9 @@ func rootOf(destination string) string {
 	return destination
 }
 
-// change makes these the services of this host, or leaves the host as it was. Accept adds to the memory what must change with them.
-func (h *host) change(ctx context.Context, want []Definition, accept func()) error {
+// change makes these the services of this host, or leaves the host as it was. Accept adds to the memory what must change with them. For
+// late, see comesLateTo.
+func (h *host) change(ctx context.Context, want []Definition, late bool, accept func()) error {
 	t := h.newTrial(want)
 	if t == nil {
 		accept()
@@ -88,9 +89,10 @@ func (h *host) change(ctx context.Context, want []Definition, accept func()) err
 		h.Trial = nil
 		return err
 	}
-	err := h.replace(ctx, t)
+	excused := func(d *Definition) bool { return late && d.awaitsValues(ctx, h.env) }
+	err := h.replace(ctx, t, excused)
 	if err == nil {
-		err = prove(ctx, t.New)
+		err = prove(ctx, t.New, excused)
 	}
 	if err != nil {
 		return errors.Join(err, h.endTrial(ctx))
@@ -124,13 +126,14 @@ func (m *memory) noteMirrored(released []string) {
 	}
 }
 
-// replace stops the old services and starts the new ones.
-func (h *host) replace(ctx context.Context, t *trial) error {
+// replace stops the old services and starts the new ones. An excused one runs its commands only when files change.
+func (h *host) replace(ctx context.Context, t *trial, excused func(*Definition) bool) error {
 	if err := removeUnits(ctx, t.Old); err != nil {
 		return err
 	}
 	for _, destination := range t.Destinations {
-		if err := stateOf(destination).Save(t.hasNewCommand(destination)); err != nil {
+		load := t.hasNewCommand(destination) && !excused(keeperOf(t.New, destination))
+		if err := stateOf(destination).Save(load); err != nil {
 			return hidden("the state of a service cannot be saved", err)
 		}
 	}

@@ -34,7 +34,7 @@ func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups 
 	i := slices.IndexFunc(policy.File.Identities, func(id acl.Identity) bool { return id.Key == self })
 	if i < 0 {
 		return nil, api.Errorf(api.CodeDenied, "this host may not write %s, and the policy has no name for it that a rule could use", api.ServicesPrefix).
-			WithHint("run this on a host that did not come by an invitation")
+			WithHint("run this on a host that the policy names; `syncagent acl admit HOST --group @GROUP` names one")
 	}
 	return append(rules, policy.File.Identities[i].Alias+" "+api.ServicesPrefix+" rw"), nil
 }
