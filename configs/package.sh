@@ -85,6 +85,10 @@ before_remove='if [ -d /run/systemd/system ]; then
 	systemctl disable --now syncagent.service || true
 fi'
 after_remove='if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi'
+name_secrets='if [ -e /etc/syncagent/identity.key ] || [ -e /var/lib/syncagent ]; then
+	echo "syncagent: the keys in /etc/syncagent stay valid, and /var/lib/syncagent* still has the values, including secrets."
+	echo "syncagent: to remove this host for good, run syncagent acl retire on another one, and delete these directories."
+fi'
 
 pack_deb() {
 	mkdir "$root/DEBIAN"
@@ -112,12 +116,16 @@ $after_install
 $before_remove"
 	# Identity, admin key and data are the operator's: they stay, even when the package is purged.
 	script postrm "$after_remove
-if [ \"\$1\" = purge ]; then rm -f /etc/syncagent/syncagent.yaml /etc/syncagent/enabled /etc/syncagent/mirror-*.env /etc/syncagent/render-*.env; fi"
+if [ \"\$1\" = purge ]; then
+	rm -f /etc/syncagent/syncagent.yaml /etc/syncagent/enabled /etc/syncagent/mirror-*.env /etc/syncagent/render-*.env
+	$name_secrets
+fi"
 	find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 	dpkg-deb --root-owner-group -Zxz --build "$root" "dist/syncagent_${version}_$arch.deb"
 }
 
-# rpm never asks, and would move the configuration away if a package did not have it any more.
+# rpm never asks, and would move the configuration away if a package did not have it any more. The file is private, because
+# cp keeps its mode when it puts one with an invitation there.
 pack_rpm() {
 	put 644 configs/syncagent.yaml etc/syncagent/syncagent.yaml
 	case $arch in amd64) cpu=x86_64 ;; arm64) cpu=aarch64 ;; *) cpu=$arch ;; esac
@@ -141,11 +149,11 @@ $after_install
 if [ \$1 -eq 0 ]; then $before_remove; fi
 %postun
 $after_remove
-if [ \$1 -ge 1 ]; then $restart; fi
+if [ \$1 -ge 1 ]; then $restart; else $name_secrets; fi
 %files
 %defattr(-,root,root)
 %dir /etc/syncagent
-%config(noreplace) /etc/syncagent/syncagent.yaml
+%config(noreplace) %attr(0600,root,root) /etc/syncagent/syncagent.yaml
 $(cd "$root" && find usr -type f | sed -e 's|^|/|' -e 's|^/usr/share/doc/|%doc &|' | LC_ALL=C sort)
 END
 	rpmbuild --quiet -bb --target "$cpu" --buildroot "$root" --noclean --define "_topdir $work/rpm" --define "_rpmdir $work" \

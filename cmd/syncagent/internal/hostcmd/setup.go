@@ -3,6 +3,7 @@
 package hostcmd
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/ed25519"
 	"errors"
@@ -22,6 +23,7 @@ import (
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/configs"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
 )
@@ -297,6 +299,10 @@ func saveConfig(old, cfg config.Config) error {
 	text, err := cfg.Change(old)
 	if err != nil || text == nil {
 		return err
+	}
+	// The rpm's file is private in case one with an invitation is copied over it. Without that secret, other users need its settings.
+	if packaged, _ := os.ReadFile(cfg.File); systemd.Agent.Reads(cfg.File) && bytes.Equal(packaged, configs.Example) {
+		return userfile.Write(cfg.File, text, cfg.FileMode())
 	}
 	return userfile.Write(cfg.File, text, userfile.KeepMode)
 }
