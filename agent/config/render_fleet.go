@@ -14,10 +14,11 @@ const fleetHead = `# The configuration of all hosts of one syncagent network. Co
 `
 
 const fleetTail = `
-# Add mirrors and other settings below, for example:
+# Add other settings below. The agent has no privileges: for files below /etc, or to reload nginx, see "Deliver files" in docs/fleet.md.
+# This gives every host the values below /conf as files, in a directory that the agent may write:
 # mirrors:
 #   - prefix: /conf
-#     dir: /srv/conf
+#     dir: /run/syncagent/conf
 `
 
 // RenderFleet returns the one file for all hosts of a network. It has only the settings that admit a host, so that operators can append

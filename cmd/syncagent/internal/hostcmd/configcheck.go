@@ -17,6 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 )
 
@@ -37,7 +38,8 @@ the agent starts without that part. Settings of mirrors and templates that have 
 get a warning.
 
 Run as root on a host with the package, it also checks that the user syncagent can read the
-files. An unreadable configuration or trigger is an error; other files count as missing.
+files. An unreadable configuration or trigger is an error; other files count as missing. It warns
+of each directory of a mirror or template that the agent's unit cannot write; --strict then fails.
 
 It also names what would keep the agent of this host from starting or from being admitted: no
 network, a missing or unusable identity, a port in use, the data of another network, an invitation
@@ -46,7 +48,7 @@ A build machine has no identity, so these are warnings. With --strict they are e
 the host itself.`,
 		RunE: cli.RunWith(env, runConfigCheck, &o),
 	}
-	cmd.Flags().BoolVar(&o.strict, "strict", false, "fail if the agent of this host could not start or be admitted")
+	cmd.Flags().BoolVar(&o.strict, "strict", false, "fail if the agent of this host could not start, be admitted or write its files")
 	return cmd
 }
 
@@ -63,6 +65,7 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheck
 		env.Warn("%s: %s", cfg.File, warning)
 	}
 	obstacles := append(cfg.Obstacles(time.Now()), refusals(ctx, env, &cfg)...)
+	obstacles = append(obstacles, systemd.Agent.Unwritable(ctx, &cfg, ownName(&cfg))...)
 	if o.strict && len(obstacles) > 0 {
 		return api.Errorf(api.CodeBadConfig, "%s: %s", cfg.File, strings.Join(obstacles, "\n  "))
 	}
@@ -86,6 +89,15 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheck
 		}
 	})
 	return nil
+}
+
+// ownName returns what {self} stands for, as far as the files of this host show.
+func ownName(cfg *config.Config) string {
+	key, err := keys.Load(cfg.IdentityFile())
+	if err != nil {
+		return selfpath.Word
+	}
+	return configuredName(*cfg, record.KeyOf(key))
 }
 
 // refusals returns why the agent of a configuration is not in the network, if it runs. Only other hosts know of a withdrawn invitation.
