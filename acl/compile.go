@@ -65,8 +65,7 @@ func compile(network record.NetworkID, f *File, all []*File) *Policy {
 // compiler holds what only the making of a Policy needs.
 type compiler struct {
 	*Policy
-	principals []*principal // by number; identities first
-	groups     map[string]uint32
+	principals []*principal   // by number; identities first
 	listed     [][]*principal // by group
 	peer       grants
 }

@@ -190,11 +190,14 @@ func (p *Policy) Judge() [32]byte {
 	return p.judge
 }
 
+// keyEndLength is how many characters of a key a full name has.
+const keyEndLength = 12
+
 // keyEnd returns the suffix of a guest's name: the last characters of its key. Nobody can make a key that ends like a given one,
 // so no host can take the name of another.
 func keyEnd(key record.PublicKey) string {
 	id := key.String()
-	return "-" + id[len(id)-12:]
+	return "-" + id[len(id)-keyEndLength:]
 }
 
 // GuestAlias returns the name in the policy of an invited host that calls itself by this name.

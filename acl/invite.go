@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // An invitation is a key that may only admit hosts, to one group. Its lines mean to earlier versions what they say: an
@@ -17,10 +18,15 @@ import (
 //	retired  12D3KooW... 2027-01-01T00:00:00Z      # no host comes by it after that
 //	invite-web /.sys/invite/@web/30d/200 write     # into @web; gone when away for 30 days; at most 200 at a time
 //	invite-web /.sys/invite/permanent write        # optional: its hosts are never gone. Earlier versions go by the days above
+//	invite-web /.sys/invite/withdrawn write        # optional: an admin has retired it, so nobody is reminded to renew it
 const (
 	invitePrefix  = "/.sys/invite/"
 	permanentPath = invitePrefix + "permanent"
+	withdrawnPath = invitePrefix + "withdrawn"
 )
+
+// renewalNotice is how long before its end a permanent invitation is due for renewal.
+const renewalNotice = 30 * 24 * time.Hour
 
 // Limits of an invitation.
 const (
@@ -47,6 +53,14 @@ const InvitationGrace = time.Minute
 // Ended reports whether the invitation has expired or was retired, although its grace may still last.
 func (i *Invitation) Ended(now time.Time) bool {
 	return !i.Until.After(now.Add(2 * InvitationGrace)) // the admin's clock may be ahead, too
+}
+
+// RenewCommand returns the command that makes another invitation on the same terms, for hints.
+func (i *Invitation) RenewCommand() string {
+	if i.Permanent {
+		return fmt.Sprintf("syncagent acl invite %s --permanent --until 365d --hosts %d", shell.Quote(i.Group), i.Hosts)
+	}
+	return fmt.Sprintf("syncagent acl invite %s --away %dd --hosts %d", shell.Quote(i.Group), i.Away, i.Hosts)
 }
 
 // path returns the path of the rule.
@@ -78,11 +92,37 @@ func (f *File) Invitations() (all []Invitation) {
 		i.Key = f.Identities[id].Key
 		if end := slices.IndexFunc(f.Retired, func(o Retired) bool { return o.Key == i.Key }); end >= 0 {
 			i.Until = f.Retired[end].Until
-			i.Permanent = slices.ContainsFunc(f.Rules, func(o Rule) bool { return o.Subject == i.Name && o.Op == Write && o.Path == permanentPath })
+			i.Permanent = f.marks(i, permanentPath)
 			all = append(all, i)
 		}
 	}
 	return all
+}
+
+// marks reports whether the text has one of the optional rules for an invitation.
+func (f *File) marks(i Invitation, path string) bool {
+	return slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Subject == i.Name && r.Op == Write && r.Path == path })
+}
+
+// withdraw marks a permanent invitation as ended on purpose, which its date cannot say. It reports whether that is new.
+func (d *document) withdraw(f *File, i Invitation) bool {
+	if !i.Permanent || f.marks(i, withdrawnPath) {
+		return false
+	}
+	d.append(i.Name + " " + withdrawnPath + " write")
+	return true
+}
+
+// InvitationsToRenew returns the last permanent invitation of each group, if it ends within 30 days or has ended, and was not retired.
+func (p *Policy) InvitationsToRenew(now time.Time) (due []Invitation) {
+	permanent := slices.DeleteFunc(p.File().Invitations(), func(i Invitation) bool { return !i.Permanent || p.Revoked(i.Key) })
+	for _, i := range permanent {
+		renewed := slices.ContainsFunc(permanent, func(o Invitation) bool { return o.Group == i.Group && o.Until.After(i.Until) })
+		if !renewed && i.Until.Before(now.Add(renewalNotice)) && !p.file.marks(i, withdrawnPath) {
+			due = append(due, i)
+		}
+	}
+	return due
 }
 
 // Invitation returns the invitation with a key, if the text has it.

@@ -180,6 +180,11 @@ func Inherit(text []byte, from *File) (_ []byte, lacked Lasting, err error) {
 				d.append(line)
 			}
 		}
+		for _, theirs := range from.Invitations() {
+			if ours, _ := f.Invitation(theirs.Key); from.marks(theirs, withdrawnPath) {
+				d.withdraw(f, ours)
+			}
+		}
 		return d.keep(f, len(d.lines), lacked.Keeps)
 	})
 	return text, lacked, err

@@ -12,24 +12,6 @@ import (
 // ErrTooManyKeeps is wrapped when a text would keep more versions than MaxKeeps.
 var ErrTooManyKeeps = fmt.Errorf("more than %d kept versions", MaxKeeps)
 
-// Find returns the key that a word means to the text: see Find. If it fits several, retired ones do not count: a host that was
-// installed again has the plain name of its old key. That is not so for a name that was cut: the retired host may be the only one that had it.
-func (f *File) Find(word string) (record.PublicKey, error) {
-	key, err := Find(word, f.Identities)
-	if err == nil || len(word) > record.MaxHeartbeatName {
-		return key, err
-	}
-	retired := make(map[record.PublicKey]bool, len(f.Retired))
-	for _, r := range f.Retired {
-		retired[r.Key] = true
-	}
-	present := slices.DeleteFunc(slices.Clone(f.Identities), func(id Identity) bool { return retired[id.Key] })
-	if key, errPresent := Find(word, present); errPresent == nil {
-		return key, nil
-	}
-	return key, err
-}
-
 // AliasOf returns the name of a key, empty if it has none.
 func (f *File) AliasOf(key record.PublicKey) string {
 	for _, id := range f.Identities {
@@ -85,12 +67,14 @@ func (d *document) revoke(f *File, key record.PublicKey) int {
 	return d.append(line)
 }
 
+const formerNameMark = "  # was "
+
 // formerNameComment returns the comment of a key that had a name.
 func formerNameComment(alias string) string {
 	if alias == "" {
 		return ""
 	}
-	return "  # was " + alias
+	return formerNameMark + alias
 }
 
 // RevokedAs reports whether a text revokes a key that had this name, by the comment that Revoke writes.
@@ -117,7 +101,13 @@ func AddKeeps(text []byte, keeps []Keep) ([]byte, error) {
 // Retire returns the unsigned text with the key retired: it is known to be destroyed, has no rights any more, and what it
 // wrote up to then stays. Its identity line and rules stay, for they say what it might write.
 func Retire(text []byte, key record.PublicKey, until time.Time) ([]byte, error) {
-	return edit(text, "retire", func(f *File, d *document) error { return d.retire(f, key, until) })
+	return edit(text, "retire", func(f *File, d *document) error {
+		i, _ := f.Invitation(key)
+		if d.withdraw(f, i) && !i.Until.After(until) {
+			return nil // it has expired, and keeps that date
+		}
+		return d.retire(f, key, until)
+	})
 }
 
 func (d *document) retire(f *File, key record.PublicKey, until time.Time) error {
@@ -139,7 +129,7 @@ func (f *File) retired(key record.PublicKey) bool {
 
 // Replace returns the unsigned text with the name of an identity given to another key, as for a host that was installed anew.
 // The old key is retired and gets another name in the same groups, so that what it wrote by their rights stays. What it wrote
-// by rules for its own name has to be kept by keep lines.
+// by rules for its own name has to be kept by keep lines. If the text has the new key as an invited host, that keeps its groups and rules.
 func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 	return edit(text, "replace "+id.Alias, func(f *File, d *document) error {
 		at := slices.IndexFunc(f.Identities, func(o Identity) bool { return o.Alias == id.Alias })
@@ -152,6 +142,10 @@ func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 				return err
 			}
 		}
+		heir := Identity{Alias: f.AliasOf(id.Key), Key: id.Key}
+		if _, invited := heir.PlainName(); invited && !f.retired(id.Key) {
+			d.merge(f, heir.Alias, id.Alias)
+		}
 		former := Identity{Alias: f.freeAlias(id.Alias), Key: old}
 		d.insert(d.replaceIdentity(old, former.String()), id.String())
 		for _, g := range f.Groups {
@@ -161,6 +155,23 @@ func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 		}
 		return nil
 	})
+}
+
+// merge removes an identity, and gives its groups, rules and tests to another name.
+func (d *document) merge(f *File, from, into string) {
+	d.remove("identity", from)
+	d.removeMember(from)
+	for _, g := range f.Groups {
+		if slices.Contains(g.Members, from) && !f.lists(g.Name, into) {
+			d.addMember(g.Name, into)
+		}
+	}
+	for i, line := range d.lines {
+		fields := fieldsOf(strings.TrimRight(line, "\r\n"))
+		if n := slices.IndexFunc(fields, func(w field) bool { return w.text == from }); n >= 0 {
+			d.lines[i] = line[:fields[n].at] + into + line[fields[n].at+len(from):]
+		}
+	}
 }
 
 // freeAlias returns a name for the key that has had alias.

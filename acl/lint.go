@@ -70,9 +70,8 @@ func (p *Policy) standsFor(subject string, w *principal) bool {
 	case subject[0] != '@':
 		return subject == w.alias
 	}
-	return slices.ContainsFunc(p.file.Groups, func(g Group) bool {
-		return g.Name == subject && slices.Contains(g.Members, w.alias)
-	})
+	number, known := p.groups[subject]
+	return known && slices.Contains(w.groups, number)
 }
 
 // TestFailure is a test line that does not hold.
@@ -106,6 +105,9 @@ func (p *Policy) runTest(t Test) string {
 			continue
 		}
 		found = true
+		if t.Subject != id.Alias && p.keys[id.Key].until != forever {
+			continue // a retired key stays in its groups only for what it wrote
+		}
 		if text := t.verdict(subject{id.Alias, id.Key}, p); text != "" {
 			return text
 		}

@@ -53,3 +53,63 @@ func TestPlainNames(t *testing.T) {
 		}
 	}
 }
+
+func TestInheritedNameNeedsTheReplacedKey(t *testing.T) {
+	heir := Identity{Alias: GuestAlias("web2", key("new")), Key: key("second")}
+	f := File{Identities: []Identity{heir}}
+	if _, err := f.Find("web2"); err == nil {
+		t.Error("a name that only has the form of a full one is found by its beginning")
+	}
+	f.Former = []KeyLine{{Key: key("new")}}
+	if got, err := f.Find("web2"); got != heir.Key {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestHeirKeepsItsOwnLines(t *testing.T) {
+	heir := GuestAlias("web2", key("second"))
+	text := fmt.Appendf(nil, "identity web2 %s\nidentity %s %s\ngroup @a web2\ngroup @b %[2]s\n"+
+		"@a /a read\n@b /b read\n%[2]s /c read\ntest allow %[2]s /a read\ntest allow @a /b read\ntest allow web2 /c read\n", key("new"), heir, key("second"))
+	text, err := Replace(text, Identity{Alias: "web2", Key: key("second")}, day(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if failed := policy(t, string(text)).RunTests(); len(failed) > 0 {
+		t.Errorf("%v in\n%s", failed, text)
+	}
+}
+
+func TestInvitationsToRenew(t *testing.T) {
+	text := []byte(fill(invitingText + permanentRule))
+	first, _ := mustParse(t, string(text)).Invitation(key("invitation"))
+	must := func(text []byte, err error) []byte {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	next := Invitation{Name: "next", Key: key("late"), Group: "@web", Until: first.Until.AddDate(1, 0, 0), Away: 1, Hosts: 1}
+	passing := must(Invite(text, next))
+	next.Permanent = true
+	retired := must(Retire(text, first.Key, first.Until.AddDate(0, 0, -5)))
+	reverted, _, err := Inherit(text, mustParse(t, string(retired)))
+	for _, c := range []struct {
+		name      string
+		text      []byte
+		day, want int // the day counts from its end
+	}{
+		{"early", text, -31, 0},
+		{"soon", text, -29, 1},
+		{"ended", text, 100, 1},
+		{"renewed", must(Invite(text, next)), 1, 0},
+		{"followed by one that is not permanent", passing, 1, 1},
+		{"retired", retired, 1, 0},
+		{"retired after its end", must(Retire(text, first.Key, first.Until.AddDate(0, 0, 1))), 2, 0},
+		{"retired and reverted", must(reverted, err), 1, 0},
+		{"revoked", must(Revoke(text, first.Key, nil)), 1, 0},
+	} {
+		if got := policy(t, string(c.text)).InvitationsToRenew(first.Until.AddDate(0, 0, c.day)); len(got) != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}

@@ -25,6 +25,7 @@ type Policy struct {
 	byPath  map[string]*node
 	keys    map[record.PublicKey]*principal
 	names   map[string]*principal // aliases, and names in certificates
+	groups  map[string]uint32     // their numbers
 	known   map[record.PublicKey]bool
 	revoked map[record.PublicKey]bool
 	keeps   keepIndex
