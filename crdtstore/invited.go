@@ -205,7 +205,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 func (s *Store) checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey) error {
 	now := s.AgentTime()
 	if now.After(i.Until) {
-		return fmt.Errorf("%w: it ended on %s; `syncagent acl invite %s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), shell.Quote(i.Group))
+		return fmt.Errorf("%w: it ended on %s; `%s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), i.RenewCommand())
 	}
 	live, stopped := 0, 0
 	for _, g := range p.Guests() {
@@ -221,7 +221,7 @@ func (s *Store) checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey
 		}
 	}
 	if live >= i.Hosts {
-		return fmt.Errorf("%w: all %d hosts of it are there; stop or retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, shell.Quote(i.Group))
+		return fmt.Errorf("%w: all %d hosts of it are there; stop or retire some, or make another with `%s`", ErrInvitation, live, i.RenewCommand())
 	}
 	if stopped >= min(stoppedPerPlace*i.Hosts, acl.MaxInvited) { // nobody can check that a host has stopped
 		return fmt.Errorf("%w: %d of its hosts have stopped and are not retired yet; make another, with a shorter --away: `syncagent acl invite %s`", ErrInvitation, stopped, shell.Quote(i.Group))

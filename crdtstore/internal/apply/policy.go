@@ -125,6 +125,7 @@ func (l *Loop) publishPolicies() {
 // enforce puts a policy in force for readers and writers. If it asks for a newer format than this program knows, the
 // agent stops writing: others could read its writes, but it could not read theirs.
 func (l *Loop) enforce(p *acl.Policy) {
+	l.logAdmissions(p)
 	before := l.Policy().Format()
 	l.force.Store(&InForce{p, l.counters.Generation})
 	switch f := p.Format(); {
@@ -132,6 +133,24 @@ func (l *Loop) enforce(p *acl.Policy) {
 		l.Alarm(alarmcode.OldVersion, fmt.Sprintf("the policy requires format %d; this agent supports up to %d, and writes nothing", f, record.LastFormat))
 	case before > record.LastFormat:
 		l.Alarm(alarmcode.OldVersion, "")
+	}
+}
+
+// logAdmissions logs the hosts that become members by the next policy. An invitation admits them without an admin, who may want to know.
+func (l *Loop) logAdmissions(next *acl.Policy) {
+	now := l.Policy()
+	if now == nil || now.Judge() == next.Judge() {
+		return
+	}
+	for _, host := range next.Members() {
+		if now.Member(host) {
+			continue
+		}
+		by := "policy"
+		if g, invited := next.Guest(host); invited {
+			by = g.By[0].Name
+		}
+		l.Log.Info("host admitted", "name", next.Alias(host), "peer", host.String(), "by", by)
 	}
 }
 
