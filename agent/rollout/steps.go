@@ -68,7 +68,10 @@ func choose(step string, hosts []Host, reached []string) (more []Host, err error
 	if counts {
 		return left[:max(0, min(n-len(reached), len(left)))], nil
 	}
-	step = fullName(step, hosts)
+	step, err = fullName(step, hosts)
+	if err != nil {
+		return nil, err
+	}
 	for _, h := range left {
 		if named(h, step) {
 			more = append(more, h)
@@ -90,22 +93,24 @@ func choose(step string, hosts []Host, reached []string) (more []Host, err error
 		cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// fullName returns the name of the invited host that a step calls by its plain name, if only one has it. Otherwise it returns the step.
-func fullName(step string, hosts []Host) string {
+// fullName returns the name of the invited host that a step calls by its plain name. Otherwise it returns the step.
+func fullName(step string, hosts []Host) (string, error) {
 	var found []string
 	for _, h := range hosts {
-		key, err := record.ParsePublicKey(h.ID)
 		if named(h, step) {
-			return step
+			return step, nil
 		}
-		if err == nil && h.Name == acl.GuestAlias(step, key) {
+		if (acl.Identity{Alias: h.Name}).MayBeCalled(step) {
 			found = append(found, h.Name)
 		}
 	}
-	if len(found) != 1 {
-		return step
+	switch len(found) {
+	case 0:
+		return step, nil
+	case 1:
+		return found[0], nil
 	}
-	return found[0]
+	return "", fmt.Errorf("step %q: %d hosts have this name; use a full name: %s", step, len(found), strings.Join(found[:min(len(found), 10)], ", "))
 }
 
 // named reports whether a step names a host: by its key, which is no name whatever names there are, or by a pattern.

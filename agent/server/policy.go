@@ -27,7 +27,9 @@ func (s *service) Show(_ context.Context, request *connect.Request[apiv1.ShowReq
 	if in == nil {
 		return nil, crdtstore.ErrNoPolicy
 	}
-	decisions, err := inforce.Decide(p, request.Msg)
+	decisions, err := inforce.Decide(p, request.Msg, func(draft *acl.File) (*acl.Policy, error) {
+		return s.Store.Judge(&acl.Signed{File: draft, Serial: draft.Serial, Network: s.Network}, nil)
+	})
 	if err != nil {
 		return nil, err
 	}

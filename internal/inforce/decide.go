@@ -16,8 +16,14 @@ const maxPaths = 1024
 // without any right may send one: a megabyte of identities and tests would take a minute.
 const spareChecks = 1 << 20
 
+// Judge returns the policy of a draft with the hosts that came by its invitations.
+type Judge func(draft *acl.File) (*acl.Policy, error)
+
+// alone is the Judge that knows no invited hosts.
+func alone(draft *acl.File) (*acl.Policy, error) { return acl.CompileFile(draft.Network, draft), nil }
+
 // Decide answers a request by a policy, which must not be nil.
-func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error) {
+func Decide(p *acl.Policy, request *apiv1.ShowRequest, judge Judge) (*apiv1.Decisions, error) {
 	paths := request.GetPaths()
 	if len(paths) > maxPaths {
 		return nil, api.Errorf(api.CodeBadRequest, "%d paths, the limit is %d", len(paths), maxPaths)
@@ -28,11 +34,18 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 		if err != nil {
 			return nil, api.Errorf(api.CodeBadPolicy, "%w", err)
 		}
-		if need, limit := checks(draft, request), 2*checks(p.File(), request)+spareChecks; need > limit {
+		invited := len(p.Guests())
+		need := checks(draft, request, invited)
+		limit := 2*checks(p.File(), request, invited) + spareChecks
+		if need > limit {
 			return nil, api.Errorf(api.CodeTooLarge, "the draft takes %d checks of an identity, the limit is %d", need, limit).
 				WithHint("`syncagent acl check FILE` tests a policy of any size")
 		}
-		p, d.FailedTests = acl.CompileFile(draft.Network, draft), FailedTests(draft)
+		p, err = judge(draft)
+		if err != nil {
+			return nil, err
+		}
+		d.FailedTests = failedTests(p)
 	}
 	for _, id := range p.File().Identities {
 		if p.Live(id.Key) {
@@ -50,13 +63,13 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 	return d, nil
 }
 
-// checks returns how often the answer to a request looks at an identity of a text, at most.
-func checks(text *acl.File, request *apiv1.ShowRequest) int64 {
+// checks returns how often the answer to a request looks at an identity of a text or at an invited host, at most.
+func checks(text *acl.File, request *apiv1.ShowRequest, invited int) int64 {
 	each := len(text.Tests) + len(request.GetPaths())
 	if request.GetSubject() != "" {
 		each += len(text.Rules)
 	}
-	return int64(each) * int64(len(text.Identities))
+	return int64(each)*int64(len(text.Identities)) + int64(each+len(text.Rules))*int64(invited)
 }
 
 func rightsAt(p *acl.Policy, key record.PublicKey, paths []string) (rights []uint32) {
@@ -84,8 +97,10 @@ func rulesAt(p *acl.Policy, who, path string) (rules []*apiv1.PolicyRule) {
 }
 
 // FailedTests describes the test lines of a text that do not hold. A text is tested alone, so the result is the same on every host.
-func FailedTests(text *acl.File) (failed []string) {
-	for _, f := range acl.CompileFile(text.Network, text).RunTests() {
+func FailedTests(text *acl.File) []string { return failedTests(acl.CompileFile(text.Network, text)) }
+
+func failedTests(p *acl.Policy) (failed []string) {
+	for _, f := range p.RunTests() {
 		failed = append(failed, f.String())
 	}
 	return failed

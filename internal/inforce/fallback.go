@@ -26,7 +26,7 @@ func showOnAnyRelease(ctx context.Context, show Show, request *apiv1.ShowRequest
 }
 
 func (p *Policy) decideForOldAgent(request *apiv1.ShowRequest) (*apiv1.Decisions, error) {
-	return Decide(acl.CompileFile(p.Network, p.All), request)
+	return Decide(acl.CompileFile(p.Network, p.All), request, alone)
 }
 
 // RightsChange is what another text would do to rights. See apiv1.PreviewResponse.

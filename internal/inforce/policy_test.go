@@ -37,7 +37,7 @@ func signed(t *testing.T, serial uint64, more string) *acl.Signed {
 // agent shows a text, and decides by a policy.
 func agent(text *acl.Signed, p *acl.Policy) Show {
 	return func(_ context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
-		d, err := Decide(p, r)
+		d, err := Decide(p, r, alone)
 		if err != nil {
 			return nil, err
 		}
@@ -113,10 +113,10 @@ func TestDraftCostsLittleMoreThanThePolicyInForce(t *testing.T) {
 	}
 	small, large := signed(t, 1, ""), signed(t, 2, more.String())
 	request := &apiv1.ShowRequest{Draft: large.Text}
-	if _, err := Decide(acl.CompileFile(small.Network, small.File), request); api.CodeOf(err) != api.CodeTooLarge {
+	if _, err := Decide(acl.CompileFile(small.Network, small.File), request, alone); api.CodeOf(err) != api.CodeTooLarge {
 		t.Errorf("beside a small policy: %v", err)
 	}
-	if _, err := Decide(acl.CompileFile(large.Network, large.File), request); err != nil {
+	if _, err := Decide(acl.CompileFile(large.Network, large.File), request, alone); err != nil {
 		t.Errorf("beside a policy of its size: %v", err)
 	}
 }

@@ -63,6 +63,11 @@ loses them, and what it wrote stays. If anyone else may have the old key, run
 ` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If only the old host
 has some values, the command fails without --drop.
 
+With invited hosts, --replace gives the connected host of that name the full name of the absent
+one, and so its groups and {self} paths. Anyone with the invitation can claim a name. So the command
+shows both keys, and needs a confirmation, -y, or the full name of the new host. It refuses if
+several hosts claim the name.
+
 A host that joined with an invitation is already a member. Once admitted, it stays one even if
 the invitation is revoked or the host is away for a long time.
 
@@ -134,10 +139,10 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptions) ([]acl.Identity, error) {
 	names := strings.Fields(unquoted(strings.Join(words, " ")))
 	if len(names) == 2 && acl.CheckAlias(names[0]) == nil && acl.LooksLikeKey(names[1]) { // the word identity is missing
-		return identityLines(env, []string{"identity", names[0], names[1]})
+		return chooseLines(ctx, env, []string{"identity", names[0], names[1]}, o)
 	}
 	if !o.all && (len(names) == 0 || slices.Contains(names, "identity") || names[0] == "-" || names[0][0] == '@') {
-		return identityLines(env, words)
+		return chooseLines(ctx, env, words, o)
 	}
 	l, err := awaitHosts(ctx, env, names, o)
 	if err != nil {
@@ -146,15 +151,21 @@ func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptio
 	var chosen []*apiv1.WaitingHost
 	var hosts []acl.Identity
 	if o.all {
-		chosen, err = chooseAll(env, l)
+		chosen, err = chooseAll(env, l.waitingList)
 	} else {
-		chosen, hosts, err = chooseNamed(env, l, names, o.groupGiven)
+		chosen, hosts, err = chooseNamed(env, l.waitingList, l.names, o.groupGiven)
 	}
 	if err != nil {
 		return nil, err
 	}
+	for _, s := range l.successions {
+		if err := s.confirm(env, o.yes); err != nil {
+			return nil, err
+		}
+		hosts = append(hosts, s.identity())
+	}
 	if len(chosen) > 0 && !o.yes && env.Stdin.IsTerminal() {
-		listWaiting(env, l, chosen)
+		listWaiting(env, l.waitingList, chosen)
 		if err := env.Confirm(false, "admit "+api.Counted(len(chosen), "host")); err != nil {
 			return nil, err
 		}
@@ -170,28 +181,58 @@ func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptio
 	return hosts, nil
 }
 
+// chooseLines returns the hosts that identity lines mean.
+func chooseLines(ctx context.Context, env *cli.Env, words []string, o admitOptions) ([]acl.Identity, error) {
+	hosts, err := identityLines(env, words)
+	if err == nil && o.replace {
+		err = inheritNames(ctx, env, hosts)
+	}
+	return hosts, err
+}
+
+// candidates is what the names of a command mean at one moment.
+type candidates struct {
+	waitingList
+	successions []succession
+	names       []string // that mean no succession
+	refusal     error    // may pass when the new host has joined, or the connection of the old one has ended
+}
+
+func askCandidates(ctx context.Context, env *cli.Env, names []string, replace bool) (c candidates, err error) {
+	c.names = names
+	c.waitingList, err = askWaiting(ctx, env)
+	if err != nil || !replace {
+		return c, err
+	}
+	r, err := askRoster(ctx, env, c.waitingList)
+	if err != nil {
+		return c, err
+	}
+	disconnected := disconnectedKeys(ctx, env)
+	c.replaceable = func(key record.PublicKey) bool { return disconnected(key) && !r.reached[key.String()] }
+	c.successions, c.names, c.refusal = r.split(names)
+	return c, nil
+}
+
 // awaitHosts returns the list when it has all that the names mean, or, without names, when each host has said its name. It waits for
 // those that may come yet.
-func awaitHosts(ctx context.Context, env *cli.Env, names []string, o admitOptions) (waitingList, error) {
+func awaitHosts(ctx context.Context, env *cli.Env, names []string, o admitOptions) (candidates, error) {
 	end := time.Now().Add(cmp.Or(env.Timeout, admitWait))
 	if env.Timeout < cli.ShortTimeout {
 		env.Timeout = 0 // it was for hosts that may come yet: the agent, which asks all others, has its usual time for each answer
 	}
 	for {
-		l, err := askWaiting(ctx, env)
+		l, err := askCandidates(ctx, env, names, o.replace)
 		if err != nil {
 			return l, err
 		}
 		complete := len(l.hosts) > 0 && !slices.ContainsFunc(l.hosts, func(h *apiv1.WaitingHost) bool { return l.whyNotAutomatic(h) != "" && h.GetName() == "" })
-		if o.replace {
-			l.replaceable = disconnectedKeys(ctx, env)
-		}
 		if !o.all {
-			missing := slices.IndexFunc(names, func(name string) bool { return len(l.named(name, false)) == 0 && !l.admitted(name) })
-			complete = missing < 0 || userfile.IsRegular(names[missing])
+			missing := slices.IndexFunc(l.names, func(name string) bool { return len(l.named(name, false)) == 0 && !l.admitted(name) })
+			complete = missing < 0 || userfile.IsRegular(l.names[missing]) || l.checkUnique(l.names[missing]) != nil
 		}
-		if complete || time.Now().After(end) {
-			return l, nil
+		if complete && l.refusal == nil || time.Now().After(end) {
+			return l, l.refusal
 		}
 		if !pause.For(ctx, admitRetry) {
 			return l, ctx.Err()
@@ -255,21 +296,32 @@ func chooseAll(env *cli.Env, l waitingList) (chosen []*apiv1.WaitingHost, err er
 // chooseNamed returns the hosts that wait with these names or keys, and the members that the command changes: all if they get a group,
 // and otherwise those that came by an invitation.
 func chooseNamed(env *cli.Env, l waitingList, names []string, toGroup bool) (chosen []*apiv1.WaitingHost, members []acl.Identity, err error) {
+	plain := l.policy.All.PlainNames()
 	for _, name := range names {
+		if err := l.checkUnique(name); err != nil {
+			return nil, nil, err
+		}
 		if len(l.named(name, false)) == 0 && l.admitted(name) {
 			key, _ := l.policy.All.Find(name) // admitted has found it
 			if l.policy.File.AliasOf(key) != "" && !toGroup {
 				env.Note("%s is admitted already", name)
-			} else {
-				members = append(members, acl.Identity{Alias: l.policy.All.AliasOf(key), Key: key})
+				continue
 			}
+			id := acl.Identity{Alias: l.policy.All.AliasOf(key), Key: key}
+			if id.Alias != name {
+				env.Note("%s is %s, key %s", name, id.Alias, key)
+			}
+			if l.replaceable != nil && !l.policy.File.HasKey(key) {
+				env.Warn("%s replaces nobody: no absent host has its name. A revoked host leaves neither its name nor its groups", name)
+			}
+			members = append(members, id)
 			continue
 		}
 		h, err := l.one(name)
 		if err != nil {
 			return nil, nil, err
 		}
-		if i := slices.IndexFunc(l.policy.Members(), func(m acl.Identity) bool { return m.CallsItself(name) }); i >= 0 && toGroup {
+		if i := slices.IndexFunc(l.policy.Members(), func(m acl.Identity) bool { return plain[m.Key] != "" && m.MayBeCalled(name) }); i >= 0 && toGroup {
 			return nil, nil, api.Errorf(api.CodePrecondition, "%s may mean the member %s, or a host that waits for admission", name, l.policy.Members()[i].Alias).
 				WithHint("give the full name of the member, or the key that `syncagent acl pending` lists")
 		}
@@ -296,8 +348,12 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 		return nil, api.Errorf(api.CodeNotFound, "no host %s waits for admission", name).
 			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
 	case len(found) > 1:
-		return nil, api.Errorf(api.CodePrecondition, "%d hosts that call themselves %s wait for admission", len(found), name).
-			WithHint("choose one by its key: `syncagent acl pending` lists them")
+		var lines []string
+		for _, h := range found {
+			lines = append(lines, h.GetPeerId()+" from "+h.GetAddr())
+		}
+		return nil, api.Errorf(api.CodePrecondition, "%d hosts that call themselves %s %s", len(found), name, cli.Listed("wait for admission", lines)).
+			WithHint("choose one by its key, which `syncagent id` prints on the host")
 	}
 	own := found[0].GetName()
 	switch {
@@ -424,16 +480,6 @@ func admitPlain(text []byte, hosts []acl.Identity, group string) ([]byte, error)
 	return text, nil
 }
 
-// AdmitText returns the text of a policy from a backup with one more host in a group, or nil if it has the host already.
-func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string) ([]byte, error) {
-	now := &cli.Policy{Signed: policy, All: policy.File}
-	text, err := admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
-	if text != nil {
-		_, err = hostcmd.CheckPolicy("policy", text)
-	}
-	return text, err
-}
-
 func admitOne(p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
 	old, taken := p.All.KeyOf(id.Alias)
 	taken = taken && old != id.Key
@@ -441,19 +487,19 @@ func admitOne(p *cli.Policy, text []byte, id acl.Identity, group string, o admit
 	switch guest := p.All.AliasOf(id.Key); {
 	case slices.ContainsFunc(p.All.Revoked, func(k acl.KeyLine) bool { return k.Key == id.Key }):
 		return nil, cli.Usagef("%s is permanently revoked: the host needs a new identity", id.Key).WithHint("%s", hint)
-	case guest != "" && p.File.AliasOf(id.Key) == "": // it has a name and groups by its invitation
-		id.Alias = guest
-		text, err = acl.Adopt(text, p.All, id.Key)
-		if err != nil || !o.groupGiven {
-			return text, err
-		}
 	case taken && o.replace:
-		text, err = acl.Replace(text, id, time.Now().Add(time.Second))
+		text, err = replaceText(p, text, old, id)
 		if err != nil {
 			return nil, cli.Usagef("%v", err)
 		}
 		if !o.groupGiven {
 			return text, nil // it has the groups of the old key
+		}
+	case guest != "" && p.File.AliasOf(id.Key) == "": // it has a name and groups by its invitation
+		id.Alias = guest
+		text, err = acl.Adopt(text, p.All, id.Key)
+		if err != nil || !o.groupGiven {
+			return text, err
 		}
 	case taken:
 		hint = fmt.Sprintf("if %s was installed anew, add --replace: it gets its name back, and what it wrote stays", id.Alias)

@@ -42,7 +42,8 @@ If the policy was changed in two places at once, a file with the changes of both
 
 If a group or a rule has the full name of an invited host, the command adds the identity line of
 that host, and keeps it in the groups of its invitations. Keys that the file no longer names are
-added to it as former keys.`,
+added to it as former keys. Invited hosts stay members by their invitation, unless you delete their
+identity lines from a copy of the policy in force.`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -61,13 +62,13 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		if o.merge {
 			p.merge = mergeAll
 		}
-		return p.prepare(args[0], text)
+		return p.prepare(ctx, env, args[0], text)
 	})
 }
 
 // prepare checks a text that somebody wrote, and adds the lines that it leaves out.
-func (p *change) prepare(name string, text []byte) ([]byte, error) {
-	file, err := hostcmd.CheckPolicy(name, text)
+func (p *change) prepare(ctx context.Context, env *cli.Env, name string, text []byte) ([]byte, error) {
+	file, err := parseWritten(name, text)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +80,7 @@ func (p *change) prepare(name string, text []byte) ([]byte, error) {
 		return nil, api.Errorf(api.CodePrecondition, "%s has serial %d, in force is another text with serial %d", name, file.Serial, p.now.Serial).
 			WithHint("edit the output of `syncagent acl show` and leave its signature in, so that no other change is lost; a file without a serial line replaces any policy")
 	}
-	p.origin = file
-	return p.complete(name, text, file)
+	return p.completeAndTest(ctx, env, name, text, file)
 }
 
 // madeFrom reports whether a text is an edited copy of a signed one. A copy of an older text would undo what others signed

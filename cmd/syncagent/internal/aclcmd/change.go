@@ -32,6 +32,7 @@ type change struct {
 	once      bool // the command cannot start again from a newer policy
 	handsOver bool // the text replaces the admin keys, which no revert undoes
 	confirms  bool // the command asks the members itself whether they have the text
+	dryRun    bool // the text is checked, and not signed
 	fresh     bool // the text has no parent: it comes with a handover, and goes back to an earlier one
 
 	text     []byte    // unsigned, without a parent

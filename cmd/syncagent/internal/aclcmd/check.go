@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ func Check(env *cli.Env) *cobra.Command {
 		Use:   "check [FILE]",
 		Short: "Check a policy for errors and likely mistakes, and run its tests",
 		Long: "Check a policy file, signed or not; without FILE, check the current policy of this agent. This lists\n" +
-			"all errors with line and column, runs the `test allow` and `test deny` lines, and warns of likely\nmistakes.",
+			"all errors with line and column, runs the `test allow` and `test deny` lines, and warns of likely\nmistakes. Only a running agent knows the invited hosts, so tests that name them need one.",
 		RunE: cli.RunWith(env, runCheck, &o),
 	}
 }
@@ -56,7 +57,7 @@ func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 		if err != nil {
 			return "", nil, err
 		}
-		file, err = hostcmd.CheckPolicy(words[0], text)
+		file, err = checkFile(ctx, env, words[0], text)
 		return words[0], file, err
 	}
 	now, err := env.Policy(ctx)
@@ -70,6 +71,29 @@ func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 		err = bad
 	}
 	return name, file, err
+}
+
+// checkFile checks a text as apply would. Without an agent of its network, the tests know only the hosts that the text names.
+func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
+	file, err := parseWritten(name, text)
+	if err != nil || !testsInvited(file) {
+		return file, err
+	}
+	now, err := env.Policy(ctx)
+	if err == nil && slices.ContainsFunc(file.Invitations(), func(i acl.Invitation) bool { return now.File.HasKey(i.Key) }) {
+		p := &change{network: now.Network}
+		p.startFrom(now)
+		_, err = p.completeAndTest(ctx, env, name, text, file)
+		if err == nil || api.CodeOf(err) == api.CodeBadPolicy {
+			return file, err
+		}
+	}
+	why := "the agent has none of its invitations"
+	if err != nil {
+		why = cli.Classify(ctx, err).Message
+	}
+	env.Note("%s is tested without invited hosts: %s", name, why)
+	return hostcmd.CheckPolicy(name, text)
 }
 
 // Test returns the command `syncagent acl test`, the old name of `syncagent acl check`.

@@ -36,7 +36,7 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	file, err := hostcmd.CheckPolicy(args[0], text)
+	file, err := parseWritten(args[0], text)
 	if err != nil {
 		return err
 	}
@@ -44,9 +44,9 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	p := &change{network: now.Network, origin: file}
+	p := &change{network: now.Network}
 	p.startFrom(now)
-	text, err = p.complete(args[0], text, file)
+	text, err = p.completeAndTest(ctx, env, args[0], text, file)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
 )
@@ -21,16 +22,45 @@ import (
 // Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group
 // would so expel it, for want of an identity line. Therefore such lines are added before the text is signed.
 
+// parseWritten parses and checks a text that somebody wrote. If its tests may concern invited hosts, they are left to completeAndTest.
+func parseWritten(name string, text []byte) (*acl.File, error) {
+	file, err := acl.Parse(acl.Unsigned(text))
+	if err == nil && testsInvited(file) {
+		return file, hostcmd.PolicyFaults(name, file, nil)
+	}
+	return hostcmd.CheckPolicy(name, text)
+}
+
+func testsInvited(file *acl.File) bool { return len(file.Tests) > 0 && len(file.Invitations()) > 0 }
+
+// completeAndTest is complete, followed by the tests that parseWritten has left.
+func (p *change) completeAndTest(ctx context.Context, env *cli.Env, name string, text []byte, file *acl.File) ([]byte, error) {
+	p.origin = file
+	text, err := p.complete(ctx, env, name, text, file)
+	switch {
+	case err != nil || !testsInvited(file):
+	case p.now == nil:
+		_, err = hostcmd.CheckPolicy(name, text)
+	default:
+		_, err = checkDraft(ctx, env, name, text)
+	}
+	return text, err
+}
+
 // complete returns a text that somebody wrote with the lines that it must not leave out. File is the parsed text.
-func (p *change) complete(name string, text []byte, file *acl.File) (_ []byte, err error) {
+func (p *change) complete(ctx context.Context, env *cli.Env, name string, text []byte, file *acl.File) (_ []byte, err error) {
 	if p.now == nil {
 		return acl.Unsigned(text), nil
 	}
 	isCopy := madeFrom(text, p.now.Signed)
 	names := file.NameSet() // there may be thousands of invited hosts
-	var added, hints []string
+	plainNames := p.now.All.PlainNames()
+	var added, hints, removed []string
 	for _, id := range p.now.All.Identities {
-		plain, invited := id.PlainName()
+		plain, invited := plainNames[id.Key]
+		if invited && isCopy && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
+			removed = append(removed, id.Alias)
+		}
 		if !invited || !names[plain] && !names[id.Alias] {
 			continue
 		}
@@ -51,11 +81,19 @@ func (p *change) complete(name string, text []byte, file *acl.File) (_ []byte, e
 	}
 	p.warn("these names mean no host in a policy, where an invited host needs its full name", hints)
 	p.warn("these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
+	p.warn("this removes hosts despite their invitation; to take only a group from one, keep its identity line and its other groups", removed)
 	text = acl.Unsigned(text)
 	if len(added) > 0 {
 		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
 	}
-	return acl.KeepFormer(text, p.file())
+	if isCopy {
+		return acl.KeepFormer(text, p.file())
+	}
+	text, err = p.keepRenewed(ctx, env, text)
+	if err != nil {
+		return nil, err
+	}
+	return p.keepFormer(ctx, env, text, *p.now.File)
 }
 
 func hasIdentity(file *acl.File, name string) bool {

@@ -164,7 +164,7 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, g
 		if err != nil {
 			return nil, err
 		}
-		return p.startAfresh(good, log)
+		return p.startAfresh(ctx, env, good, log)
 	}))
 }
 
@@ -181,7 +181,7 @@ func refuseHostKeys(now *cli.Policy, admins acl.Admins) error {
 
 // startAfresh goes back to an earlier text, and lists what that undoes. The new text has no parent, so a thief cannot hold it off by
 // signing policies all the time, nor by using up the serials. The lasting lines that a remaining key has signed since then survive.
-func (p *change) startAfresh(good *acl.Signed, log []loggedText) ([]byte, error) {
+func (p *change) startAfresh(ctx context.Context, env *cli.Env, good *acl.Signed, log []loggedText) ([]byte, error) {
 	if good.Hash != p.now.Hash && p.admins.Signed(p.now.Signed) {
 		return nil, cli.Usagef("--from cannot drop %s: a key that stays has signed it", nameOf(p.now.Signed)).
 			WithHint("leave the stolen key out of the new ones; or undo the change with `syncagent acl revert`")
@@ -201,5 +201,5 @@ func (p *change) startAfresh(good *acl.Signed, log []loggedText) ([]byte, error)
 	}
 	now := p.now.File
 	p.warn("this changes the policy in force", acl.Changes(now, good.File))
-	return acl.KeepFormer(acl.SetHeader(good.Text, p.network, p.serial), &acl.File{Identities: now.Identities, Former: now.Former, Retired: now.Retired})
+	return p.keepFormer(ctx, env, acl.SetHeader(good.Text, p.network, p.serial), acl.File{Identities: now.Identities, Former: now.Former, Retired: now.Retired})
 }

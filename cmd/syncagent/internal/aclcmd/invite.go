@@ -62,8 +62,9 @@ hosts are admitted while 100 times --hosts, or 10,000, have stopped and are not 
 
 The clock of a new host may be at most a minute ahead; it joins within two minutes after the clock
 is set. If a member rejects the invitation, an alarm on the new host says why.`,
-		Example: "  syncagent acl invite @web --until 90d > invitation\n  syncagent acl invite @web --until 2030-01-01 --hosts 200 --away 7d > invitation",
-		RunE:    cli.RunWith(env, runInvite, &o),
+		Example: "  syncagent acl invite @web --until 90d > invitation\n  syncagent acl invite @web --until 2030-01-01 --hosts 200 --away 7d > invitation\n" +
+			"  syncagent acl invite @hosts --permanent --until 365d > invitation",
+		RunE: cli.RunWith(env, runInvite, &o),
 	}
 	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
 	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
@@ -122,6 +123,9 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 		if !p.now.File.HasGroup(group) {
 			return nil, cli.Usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
 		}
+		if !i.Permanent && slices.ContainsFunc(p.now.File.Invitations(), func(o acl.Invitation) bool { return o.Permanent && o.Group == group }) {
+			p.warnings = append(p.warnings, "this does not renew the permanent invitation of "+group+": without --permanent, --wait all skips a host that is stopped")
+		}
 		i.Name = p.now.File.InvitationName(group)
 		return acl.Invite(p.now.Text, i)
 	}))
@@ -157,7 +161,7 @@ func listInvitations(ctx context.Context, env *cli.Env) error {
 		}
 	}
 	if len(invitations) == 0 {
-		env.Note("there is no invitation; `syncagent acl invite @GROUP` makes one")
+		env.Note("there is no invitation; `syncagent acl invite @GROUP` makes one, with --permanent for hosts that stay")
 	}
 	cli.ShowTable(env, invitations, func(i acl.Invitation) any {
 		return map[string]any{

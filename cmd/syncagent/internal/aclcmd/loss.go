@@ -63,7 +63,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		if o.admits {
 			return env.WarnAndAsk(o.yes || e.revived.count+e.displacing.count+len(e.stranded()) == 0, warnings, "", "put this policy in force")
 		}
-		warnings = slices.Concat(warnings, returningKeys(p.file(), p.next), lossLines(e.reads, 5))
+		warnings = slices.Concat(warnings, returningKeys(p.file(), p.next), p.rightsLines(e))
 		if len(warnings) == 0 {
 			return nil
 		}
@@ -141,7 +141,7 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 		}
 		warnings = append(warnings, void)
 	}
-	warnings = slices.Concat(warnings, e.undeletedLines(), e.displacingLines(), e.revivedLines(), e.stranded(), p.takeWarnings(), lossLines(e.reads, 5))
+	warnings = slices.Concat(warnings, e.undeletedLines(), e.displacingLines(), e.revivedLines(), e.stranded(), p.takeWarnings(), p.rightsLines(e))
 	if previewErr != nil {
 		warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost: %v", previewErr))
 	}
@@ -149,7 +149,7 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 		warnings = append(warnings, "cannot tell whether the policy keeps versions of this key: check its "+api.Counted(n, "`keep` line"))
 	}
 	hint := ""
-	if key, err := p.now.File.Find(o.revokes); err == nil && p.now.Live(key) {
+	if key, err := p.now.All.Find(o.revokes); err == nil && p.now.Live(key) {
 		hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
 	}
 	return env.WarnAndAsk(o.yes, warnings, hint, "permanently revoke "+o.revokes)

@@ -8,6 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
 
@@ -36,6 +37,37 @@ func (e *effect) stranded() (lines []string) {
 	if n := int(e.undelivered.GetValues()); n > 0 {
 		lines = append(lines, fmt.Sprintf("%s may be only on hosts that would lose their rights, because the other hosts that may hold them are away, behind or leaving (%s)%s",
 			api.Counted(n, "live value"), strings.Join(e.undelivered.GetReaders(), ", "), where(e.undelivered)))
+	}
+	return lines
+}
+
+// rightsLines describes the lost read rights. Keys that the change retires or revokes get one line, which buries no other warning.
+func (p *change) rightsLines(e *effect) []string {
+	const limit = 5
+	if p.now == nil {
+		return lossLines(e.reads, limit)
+	}
+	lasting := p.file().Lacks(p.next)
+	removed := map[string]bool{}
+	for _, id := range lasting.Revoked {
+		removed[p.now.All.AliasOf(id.Key)] = true
+	}
+	for _, r := range lasting.Retired {
+		removed[r.Alias] = true
+	}
+	var reads []acl.ReadLoss
+	var gone []string
+	for _, l := range e.reads {
+		if slices.ContainsFunc(l.Who, func(name string) bool { return !removed[name] }) {
+			reads = append(reads, l)
+		} else {
+			gone = append(gone, l.Who...)
+		}
+	}
+	lines := lossLines(reads, limit)
+	if len(gone) > 0 {
+		slices.Sort(gone)
+		lines = append(lines, cli.Some(slices.Compact(gone))+" would lose all rights")
 	}
 	return lines
 }

@@ -85,9 +85,12 @@ func applyAs(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, check func
 			return err
 		}
 		var err error
-		if p.text == nil {
+		switch {
+		case p.text == nil:
 			env.Note("nothing to change")
-		} else {
+		case p.dryRun:
+			env.Note("dry run: nothing changed")
+		default:
 			err = putInForce(ctx, env, admin, p)
 		}
 		if err == nil && !p.confirms && !p.handsOver {

@@ -21,7 +21,7 @@ func Revert(env *cli.Env) *cobra.Command {
 		Short: "Go back to an earlier policy",
 		Long: `Go back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists them.
 Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay. As with
-apply, live values are lost only with --drop.`,
+apply, live values are lost only with --drop. Invited hosts stay members by their invitation.`,
 		RunE: cli.RunWith(env, runRevert, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -53,13 +53,18 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 			p.resume(signed)
 		}
 		text = acl.SetHeader(signed.Text, p.network, p.serial)
-		if p.now != nil {
-			text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
+		if p.now == nil {
+			return text, nil
 		}
+		text, err = p.keepRenewed(ctx, env, text)
 		if err != nil {
 			return nil, err
 		}
-		return acl.KeepFormer(text, p.file())
+		text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
+		if err != nil {
+			return nil, err
+		}
+		return p.keepFormer(ctx, env, text, *p.now.File)
 	})
 	if err != nil {
 		return err
@@ -97,6 +102,13 @@ func inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier, inFor
 	}
 	from := *inForce.File
 	from.Retired = slices.Clone(from.Retired)
+	from.Identities = slices.Clone(from.Identities)
+	for i, id := range from.Identities { // an invited host that was replaced since gets its name back, so that it can be replaced again
+		id.Alias = id.Alias[:max(0, strings.LastIndexByte(id.Alias, '-'))]
+		if _, was := id.PlainName(); was && !earlier.File.Names(id.Alias) {
+			from.Identities[i] = id
+		}
+	}
 	for _, t := range log {
 		if t.untrusted || t.Serial <= earlier.Serial || !inForce.Descends(t.Signed) {
 			continue

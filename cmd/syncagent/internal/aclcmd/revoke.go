@@ -26,7 +26,7 @@ const maxKeepFile = 16 << 20
 type revokeOptions struct {
 	adminKey        string
 	since, keepFile string
-	yes             bool
+	yes, dryRun     bool
 }
 
 // Revoke returns the command `syncagent acl revoke`.
@@ -42,7 +42,10 @@ host wrote. Versions that the policy kept before, as after ` + "`admit --replace
 Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
 The command refuses to revoke a permanent invitation that this host itself still depends on.
 
-The command first lists what would be lost. On a terminal it then asks for confirmation;
+A revoked host that has an open invitation can join again with a new key. The command then says so,
+and prints the commands that replace the invitation. Run them before you replace any secret.
+
+The command first lists what would be lost; --dry-run stops there. On a terminal it then asks, and
 in a script it revokes at once. Afterwards it names the members that lack the revocation. If there
 are other members and none confirms it within five seconds, the exit code is 7: the key is then
 revoked on this host only. Keep the agent running, and repeat the command.
@@ -53,7 +56,7 @@ with --keep. Do not rely on the times: anyone with the key can backdate writes.
 
 To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` there again, and admit the
 new key. It can keep the old name. The test lines of a revoked host become comments: uncomment
-them then.
+them then. An invited host needs only the new invitation, and its groups again.
 
 A policy keeps at most 10,000 versions. For more, let a trusted host write the values again.`,
 		RunE: cli.RunWith(env, runRevoke, &o),
@@ -61,6 +64,7 @@ A policy keeps at most 10,000 versions. For more, let a trusted host write the v
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
 	cmd.Flags().StringVar(&o.keepFile, "keep", "", "keep the versions listed in `FILE`, one a line")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only list the hosts and values that would be lost")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	cmd.MarkFlagsMutuallyExclusive("since", "keep")
 	return cmd
@@ -84,12 +88,31 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		}
 	}
 	ofClient := false
-	err := editPolicy(ctx, env, o.adminKey, guardLoss(env, lossOptions{yes: o.yes, revokes: who}), func(p *change) ([]byte, error) {
+	var open []string // names of invitations
+	warn := func(p *change, key record.PublicKey) {
+		for _, i := range waysBack(ctx, env, p.now, key) {
+			if !slices.Contains(open, i.Name) { // the change may start again
+				open = append(open, i.Name)
+				warnOfWayBack(env, who, i, o.adminKey)
+			}
+		}
+	}
+	guard := guardLoss(env, lossOptions{yes: o.yes || o.dryRun, revokes: who})
+	err := editPolicy(ctx, env, o.adminKey, guard, func(p *change) ([]byte, error) {
 		p.confirms = true
-		text, key, err := textToEdit(p.now, who)
-		if err != nil && len(keeps) == 0 && acl.RevokedAs(p.now.Text, who) { // the command is repeated
+		p.dryRun = o.dryRun
+		revoked, err := revokedBefore(ctx, env, p.now, who)
+		switch {
+		case err != nil:
+			return nil, err
+		case revoked.IsZero():
+		case len(p.now.File.Lacks(&acl.File{Keeps: keeps}).Keeps) > 0:
+			return nil, cli.Usagef("%s is revoked already", who).WithHint("to keep more of its versions, give its key: %s", revoked)
+		default:
+			warn(p, revoked)
 			return nil, nil
 		}
+		text, key, err := textToEdit(p.now, who)
 		if err != nil {
 			return nil, err
 		}
@@ -100,21 +123,53 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		if err := checkOwnInvitation(ctx, env, p.now, key); err != nil {
 			return nil, err
 		}
+		warn(p, key)
 		p.reviewed = keeps
 		ofClient = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !isInvitation(p.now, key)
 		return revokeText(ctx, env, p, text, key, keeps)
 	})
-	if err != nil {
+	if err != nil || o.dryRun {
 		return err
 	}
 	if err := confirmRevoked(ctx, env, who); err != nil {
 		return err
 	}
-	env.Note("%s is revoked; replace all secrets that it could read", who)
+	if len(open) > 0 {
+		env.Note("%s is revoked; first replace the invitation (%s), and then replace all secrets that it could read", who, strings.Join(open, ", "))
+	} else {
+		env.Note("%s is revoked; replace all secrets that it could read", who)
+	}
 	if ofClient {
 		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
 	}
 	return nil
+}
+
+// revokedBefore returns the key that a word meant if the command is repeated, and otherwise the zero key.
+func revokedBefore(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (none record.PublicKey, err error) {
+	revoked, found := acl.FindRevoked(p.Text, word)
+	_, err = acl.Find(word, p.Members())
+	if !found || errors.Is(err, acl.ErrAmbiguous) {
+		return none, nil
+	}
+	other, err := p.All.Find(word)
+	hasOther := err == nil
+	switch {
+	case !hasOther:
+		return revoked, nil
+	case p.Live(other) || p.All.AliasOf(other) == word || acl.LooksLikeKey(word):
+		return none, nil
+	}
+	// The plain name has fallen to a retired host. If that was retired first, the earlier command did not mean it either.
+	retiredFirst := func(t loggedText) bool {
+		return !revokes(t.File, revoked) && slices.ContainsFunc(t.File.Retired, func(r acl.Retired) bool { return r.Key == other })
+	}
+	log, err := askLog(ctx, env)
+	if err != nil || slices.ContainsFunc(log, retiredFirst) {
+		return revoked, err
+	}
+	both := []acl.Identity{{Alias: "(revoked)", Key: revoked}, {Alias: p.All.AliasOf(other), Key: other}}
+	return none, refuseNamesakes("a revoked and a retired host were called "+word, both).WithHint("give the key of one of them")
 }
 
 // revokeText returns the text that revokes a key, or nil if the text in force already does all of that.

@@ -9,7 +9,6 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
 )
 
 // settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
@@ -63,9 +62,6 @@ func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	if len(e.kept) == 0 {
 		return nil, nil
-	}
-	revokes := func(f *acl.File, key record.PublicKey) bool {
-		return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
 	}
 	suspect, reviewed := map[acl.Keep]bool{}, map[acl.Keep]bool{}
 	for _, k := range p.reviewed {

@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // WaitSlack is the time that an agent has for its answer, in addition to the time that it waits for other hosts.
@@ -41,6 +42,26 @@ func FindPeer(peers []*apiv1.Peer, word string) (*apiv1.Peer, error) {
 		return nil, api.Errorf(api.CodeNotFound, "no peer %s", word).WithHint("`syncagent hosts` lists them")
 	}
 	return peers[i], nil
+}
+
+// ChoosePeer is FindPeer with a warning if other hosts have that name too, as after a reinstallation.
+func (env *Env) ChoosePeer(peers []*apiv1.Peer, word string) (*apiv1.Peer, error) {
+	chosen, err := FindPeer(peers, word)
+	if err != nil {
+		return nil, err
+	}
+	var others []string
+	for _, p := range peers {
+		id := acl.Identity{Alias: cmp.Or(p.GetAlias(), p.GetName())}
+		if p != chosen && id.MayBeCalled(word) && !onlyBeginsLike(p, word) {
+			others = append(others, id.Alias)
+		}
+	}
+	if len(others) > 0 {
+		env.Warn("%d hosts are called %s: this takes %s, and not %s", len(others)+1, word, cmp.Or(chosen.GetAlias(), chosen.GetName()), Some(others))
+		env.Hint("give the full name; if the host was reinstalled: syncagent acl admit %s --replace", shell.Quote(word))
+	}
+	return chosen, nil
 }
 
 // onlyBeginsLike reports whether a word is the long name of another host than p. The policy has only the beginning of such a name.

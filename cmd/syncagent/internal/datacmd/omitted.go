@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
@@ -104,7 +105,7 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 		if policy.Member(self) || slices.Contains(groups, g.Name) || len(groups) == droppedNamed {
 			continue // --group is only for a host that the restore admits
 		}
-		joined, err := withMember(inForce, acl.Identity{Alias: cfg.AgentName(), Key: self}, g.Name)
+		joined, err := withMember(inForce, restoredHost(cfg, inForce.File, self), g.Name)
 		if err == nil && readsAll(acl.CompileFile(network, joined), self) {
 			groups = append(groups, g.Name)
 		}
@@ -127,6 +128,9 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 // withMember returns a policy with one more host in a group.
 func withMember(policy *acl.Signed, host acl.Identity, group string) (*acl.File, error) {
 	text, err := acl.Admit(policy.Text, host.String(), group)
+	if err == nil {
+		text, err = aclcmd.AsMember(text, host)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ package datacmd
 
 import (
 	"crypto/rand"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,12 +16,16 @@ import (
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 )
 
 // This file has what restore-backup signs with the admin key.
 
 const hintNewAdmin = "if the backup is older than your admin key, give that key with --admin-key, and add --new-admin"
+
+// errMaybeInvited is wrapped if the text does not name this host. Only the blocks of the backup say whether an invitation admits it.
+var errMaybeInvited = errors.New("the host may have come by an invitation")
 
 // freshToken signs the token in a backup again: it may have expired, and name admins that have been replaced.
 func freshToken(env *cli.Env, b *backup.Backup, o restoreBackupOptions) (string, error) {
@@ -75,7 +80,7 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 		return nil, api.Errorf(api.CodeBadPolicy, "no policy in the backup is signed by one of the admins in %s", cfg.File).
 			WithHint("set admins there to those of the network; %s", hintNewAdmin)
 	}
-	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
+	host := restoredHost(cfg, now.File, self)
 	inBackup := acl.Compile(network.ID, now, texts) // no agent runs yet
 	if inBackup.Revoked(self) {
 		return nil, api.Errorf(api.CodeDenied, "a policy in the backup has revoked this host, %s", host).WithHint("remove its identity.key, and restore again with --admin-key FILE")
@@ -87,8 +92,12 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 	}
 	admin, err := network.Admin(o.adminKey)
 	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
-		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
+		denied := api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
 			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
+		if !inBackup.Known(self) && len(now.File.Invitations()) > 0 {
+			denied.Err = errMaybeInvited
+		}
+		return nil, denied
 	}
 	if err != nil {
 		return nil, err
@@ -113,6 +122,18 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 	serial := nextSerial(env, cfg, now)
 	text = acl.SetLineage(acl.SetHeader(text, network.ID, serial), acl.NextLineage(now, serial, rand.Text(), nil, forks))
 	return admin.SignPolicy(text, now), nil
+}
+
+// restoredHost returns the identity under which a restore admits this host. With an invitation it gets a full name: if it has its old key,
+// that keeps its {self} paths, and otherwise it can replace the lost host of its name.
+func restoredHost(cfg config.Config, policy *acl.File, self record.PublicKey) acl.Identity {
+	if alias := policy.AliasOf(self); alias != "" {
+		return acl.Identity{Alias: alias, Key: self}
+	}
+	if cfg.SetsInvitation() || userfile.IsRegular(cfg.InvitationFile()) {
+		return acl.Identity{Alias: acl.GuestAlias(cfg.AgentName(), self), Key: self}
+	}
+	return acl.Identity{Alias: cfg.AgentName(), Key: self}
 }
 
 // warnOfOtherAdmin warns if the restored host will not trust the key of --admin-key, although it needs no signature.

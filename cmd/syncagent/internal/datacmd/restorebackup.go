@@ -64,7 +64,10 @@ it then also gets later writes. To restore older values in a running network, se
 The host first needs an identity and a configuration for the backup's network: its old ones,
 or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints. With --admin-key,
 --dry-run prints a new token, and restore-backup admits an identity that the backup's policy
-does not have. If the backup is older than that key, add --new-admin to both.`,
+does not have. If the backup is older than that key, add --new-admin to both.
+
+With the file of a fleet, install that file and run ` + "`syncagent config prepare`" + ` in place of join.
+If --group does not make the host a member, it also joins @hosts, or else gets a peer rule.`,
 		RunE: cli.RunWith(env, runRestoreBackup, &o),
 	}
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
@@ -224,19 +227,24 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 	if err != nil {
 		return err
 	}
-	admission, err := admittingPolicy(env, cfg, b, record.KeyOf(key), o)
-	if err != nil {
-		return err
+	admission, refusal := admittingPolicy(env, cfg, b, record.KeyOf(key), o)
+	// A host that no invitation admits would drop every value, so a restore that drops none proves the admission.
+	onTrial := errors.Is(refusal, errMaybeInvited) && b.Head.Entries > 0
+	if refusal != nil && !onTrial {
+		return refusal
 	}
 	var policies [][]byte
 	if admission != nil {
 		policies = append(policies, admission)
 	}
-	if !o.drop {
+	if !o.drop || onTrial {
 		b.DropNothing()
 	}
 	got, err := b.Restore(ctx, cfg, policies...)
 	bar.End()
+	if errors.Is(err, backup.ErrWouldDrop) && onTrial {
+		return refusal
+	}
 	if errors.Is(err, backup.ErrWouldDrop) {
 		return wouldDrop(cfg, b, record.KeyOf(key))
 	}

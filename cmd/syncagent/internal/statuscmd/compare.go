@@ -20,7 +20,7 @@ func compareWith(ctx context.Context, env *cli.Env, peer string) error {
 	if err != nil {
 		return err
 	}
-	p, err := cli.FindPeer(s.GetPeers(), peer)
+	p, err := env.ChoosePeer(s.GetPeers(), peer)
 	if err != nil {
 		return err
 	}

@@ -87,9 +87,14 @@ func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string,
 	if err != nil {
 		return nil, err
 	}
-	hosts := append(s.GetPeers(), &apiv1.Peer{PeerId: s.GetPeerId(), Name: s.GetName()})
+	self := &apiv1.Peer{PeerId: s.GetPeerId(), Name: s.GetName()}
+	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, self.GetName()+"-") }) {
+		id, _ := cli.Ask(ctx, env, env.Agent().Agent.ID, &apiv1.IDRequest{}) // the status lacks the full name; without it, that is not found
+		self.Alias = id.GetName()
+	}
+	hosts := append(s.GetPeers(), self)
 	for _, name := range names {
-		p, err := cli.FindPeer(hosts, strings.TrimSpace(name))
+		p, err := env.ChoosePeer(hosts, strings.TrimSpace(name))
 		if err != nil {
 			f := cli.Classify(ctx, err)
 			return nil, cli.Usagef("--wait: %s; nothing was written", f.Message).WithHint("%s", f.Hint)

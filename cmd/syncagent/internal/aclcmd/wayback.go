@@ -1,0 +1,61 @@
+package aclcmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
+)
+
+// waysBack returns the open invitations by which the host with a key could join again with a new one. Nobody knows which files a host
+// has, so these are the invitations to its groups, and the permanent ones, which all hosts share.
+func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.PublicKey) []acl.Invitation {
+	open := slices.DeleteFunc(p.All.Invitations(), func(i acl.Invitation) bool { return time.Now().After(i.Until) || revokes(p.All, i.Key) })
+	if len(open) == 0 || isInvitation(p, key) {
+		return nil
+	}
+	if alias := p.All.AliasOf(key); alias != "" {
+		return slices.DeleteFunc(open, func(i acl.Invitation) bool {
+			inGroup := slices.ContainsFunc(p.All.Groups, func(g acl.Group) bool { return g.Name == i.Group && slices.Contains(g.Members, alias) })
+			shared := i.Permanent && p.Member(key)
+			return !inGroup && !shared
+		})
+	}
+	log, _ := askLog(ctx, env) // without it, all invitations are named
+	for _, t := range log {
+		if _, invites := t.File.Invitation(key); invites {
+			return nil
+		}
+		if !t.untrusted && revokes(t.File, key) { // it never got those that were made since
+			open = slices.DeleteFunc(open, func(i acl.Invitation) bool { return !t.File.HasKey(i.Key) })
+		}
+	}
+	return open
+}
+
+func revokes(f *acl.File, key record.PublicKey) bool {
+	return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
+}
+
+// warnOfWayBack prints the commands that replace an invitation.
+func warnOfWayBack(env *cli.Env, who string, i acl.Invitation, adminKey string) {
+	withKey := ""
+	if adminKey != "" {
+		withKey = " --admin-key " + shell.Quote(adminKey)
+	}
+	// Hosts that have come and gone cannot get a new invitation, and a revocation would void what they wrote.
+	spread := "give it to new hosts in place of the old one"
+	end := "retire"
+	if i.Permanent {
+		spread = "put it in place of the old one on every other host, and restart the agents: see docs/fleet.md"
+		end = "revoke"
+	}
+	env.Warn("with the invitation %s, %s can join again under a new key until %s, and read what %s may read",
+		i.Name, who, i.Until.Format(time.DateOnly), i.Group)
+	env.Hint("if it had that invitation, replace the invitation before any secret:\n  %s%s > invitation\n  # %s\n  syncagent acl %s %s%s",
+		i.RenewCommand(), withKey, spread, end, shell.Quote(i.Name), withKey)
+}
