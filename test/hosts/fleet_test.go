@@ -14,6 +14,25 @@ func handOut(file string, hosts ...string) (steps string) {
 	return steps
 }
 
+// startsFromFile makes a host part of the fleet.
+const startsFromFile = "install -m 0600 syncagent.yaml /etc/syncagent/; systemctl enable --now syncagent"
+
+// fleetOf is network for a fleet from one file, which all hosts have in the home of root. web1 also has the admin key where commands
+// find it, in place of the flag that a reader adds to them.
+func fleetOf(t *testing.T, hosts, members int) *reader {
+	t.Helper()
+	r := network(t, hosts, 0)
+	r.run("web1", "syncagent init --fleet fleet --peer web1 --peer web2; install -m 0600 fleet/admin.key /etc/syncagent/")
+	for name := range r.hosts {
+		r.each(handOut("fleet/syncagent.yaml", name), r.run)
+	}
+	for i := 1; i <= members; i++ {
+		r.run(fmt.Sprint("web", i), startsFromFile+" --no-block")
+	}
+	r.host("web1").soon(fmt.Sprint("syncagent put /ready yes --timeout 2s --wait ", members))
+	return r
+}
+
 // TestFleet: the host that is no bootstrap host starts first, and the hosts are wiped for the way without a shared secret.
 func TestFleet(t *testing.T) {
 	const wipe = "systemctl disable --now syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"

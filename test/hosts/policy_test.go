@@ -2,11 +2,11 @@ package hosts
 
 import "testing"
 
-// TestPolicy narrows the policy of web1 to web3. web4 joins on the way, web2 is retired and replaced, and then web4 and web3 are revoked.
+// TestPolicy narrows the policy of a fleet of three. web4 joins with a token, web2 is retired and replaced, and then web4 and web3 are revoked.
 func TestPolicy(t *testing.T) {
-	network(t, 4, 3).read("docs/policy.md",
+	fleetOf(t, 4, 3).read("docs/policy.md",
 		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
-		example{begins: "syncagent acl admit web1", on: "web1", before: "web1: ln -s /etc/syncagent fleet\nweb3: syncagent put /certs/early kept --wait all"},
+		example{begins: "syncagent acl admit web1", on: "web1", before: "web3: syncagent put /certs/early kept --wait all"},
 		example{
 			begins: "syncagent acl show", on: "web1",
 			then: "web3: ! syncagent put /certs/late no\nweb3: ! syncagent get /ready\nweb3: syncagent get /certs/early | grep kept\nweb2: syncagent put /certs/late yes",
@@ -18,7 +18,7 @@ func TestPolicy(t *testing.T) {
 			then: "web3: syncagent put /both/y two --wait web1",
 		},
 		example{
-			begins: "syncagent acl pending", on: "web1", before: "web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
+			begins: "syncagent acl pending", on: "web1", before: "web1: syncagent token\nweb4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
 			then: "web4: syncagent put /both/x one --wait web1",
 		},
 		example{begins: "web2$ syncagent compact"},
@@ -28,7 +28,7 @@ func TestPolicy(t *testing.T) {
 		},
 		example{
 			begins: "web1$ syncagent acl revoke", then: "web2: syncagent get /both/y && ! syncagent get /both/x",
-			before: "web2: syncagent join TOKEN --name web2; systemctl enable --now syncagent\nweb1: syncagent acl admit 'identity web2 12D3KooW...' --replace",
+			before: "web2: " + startsFromFile + "\nweb1: syncagent acl admit web2 --replace -y",
 		},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},

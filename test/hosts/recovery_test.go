@@ -11,7 +11,8 @@ func TestRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := network(t, 4, 2)
+	r := fleetOf(t, 4, 2)
+	confirmed := map[string]string{"--replace": "--replace -y"}
 	r.read("docs/recovery.md",
 		example{
 			begins: "web1$ syncagent history /conf/",
@@ -23,13 +24,21 @@ func TestRecovery(t *testing.T) {
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},
 		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
 		example{begins: "syncagent restore-backup --dry-run", on: "web1", before: "web1: echo " + key.String() + " >key.txt"},
-		example{begins: "web1$ syncagent token", before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
+		example{
+			begins: "web2$ install", with: confirmed, before: "web1: syncagent acl admit web2 --group @db\nweb2: syncagent id | awk 'NR == 1 {print $1}' >name; " + lost,
+			then: "web2: syncagent id | grep -F -f name; syncagent get /conf/a | grep kept\nweb1: syncagent put /ready again --wait all",
+		},
+		example{begins: "web1$ syncagent token", with: confirmed, before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
 		example{
 			begins: "web2$ syncagent token --admin-key", then: "web3: syncagent get /conf/a | grep kept",
 			before: "lab: for host in web2 web4; do install -D -m 600 /mnt/web1/root/etc/syncagent/admin.key /mnt/$host/root/safe/admin.key; done; cp /mnt/web1/root/var/backups/syncagent /mnt/web4/root/safe/backup\n" +
 				"web1: " + lost,
 		},
-		example{begins: "web4$ syncagent restore-backup", before: "web2: " + lost + "\nweb3: " + lost, then: "web4: syncagent get /conf/a | grep kept"},
+		example{
+			begins: "web1$ install", before: "lab: cp -a /mnt/web4/root/safe /mnt/web1/root/\nweb2: " + lost + "\nweb3: " + lost,
+			then: "web2: " + startsFromFile + "; syncagent get /conf/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
+		},
+		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /conf/a | grep kept"},
 		example{
 			begins: "web1$ date",
 			before: "web4: syncagent token --admin-key /safe/admin.key\n" +

@@ -32,7 +32,7 @@ func TestSecrets(t *testing.T) {
 	r := network(t, 4, 3)
 	r.run("web1", `syncagent acl show | sed 's|^@hosts  */  *rw$|web1 / rw|' >policy.txt; syncagent acl apply policy.txt --keep`)
 	r.read("docs/secrets.md",
-		rules("group @shop"),
+		shop,
 		example{begins: "web1$ syncagent acl can"},
 		example{begins: "openssl rand", on: "web1", then: "web3: ! syncagent get /secrets/shop/db-password\n" + noLineFeed},
 		example{
