@@ -1,7 +1,6 @@
 package mirrorcmd
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -153,19 +152,7 @@ func (d *debounce) String() string {
 	return d.Min.String() + ":" + d.Max.String()
 }
 
-func (d *debounce) Set(text string) error {
-	quiet, most, both := strings.Cut(text, ":")
-	var set debounce
-	err := set.Min.UnmarshalText([]byte(quiet))
-	if both && err == nil {
-		err = set.Max.UnmarshalText([]byte(most))
-	}
-	if err != nil || set.Min <= 0 || both && set.Max < set.Min {
-		return errors.New("want a time such as 1s, or the least and the most: 1s:4s")
-	}
-	*d = set
-	return nil
-}
+func (d *debounce) Set(text string) error { return (*config.DebounceConfig)(d).Set(text) }
 
 func (d *debounce) Type() string { return "debounce" }
 
