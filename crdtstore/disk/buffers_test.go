@@ -11,6 +11,9 @@ import (
 func TestBuffersGoWithTheMemtable(t *testing.T) {
 	db := openTestBadger(t, t.TempDir())
 	defer db.Close() //nolint:errcheck // the test is over
+	if cap(db.buffers) == 0 {
+		t.Fatal("the buffers of badger were not found: check the names of the fields in buffersOf")
+	}
 	for range cap(db.buffers) {
 		db.buffers <- z.NewAllocator(1, "test")
 	}
