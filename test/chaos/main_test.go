@@ -19,7 +19,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -40,29 +39,13 @@ func TestMain(m *testing.M) {
 	if *rounds == 0 {
 		os.Exit(m.Run()) // without the program
 	}
-	if os.Getuid() == 0 && os.Getenv(hasOwnMounts) == "" {
-		if err := runWithOwnMounts(); err != nil {
-			fmt.Fprintln(os.Stderr, "run the tests in a mount namespace:", err)
-			os.Exit(1)
-		}
-		return
+	if os.Getuid() == 0 {
+		// A container that starts meanwhile would get a copy of each mount. That copy keeps a file system alive after its power was cut,
+		// and the next mount brings back the dead one.
+		process.Unshare(syscall.CLONE_NEWNS)
 	}
 	process.Patience = startLimit
 	process.Main(m, "faults")
-}
-
-// hasOwnMounts is set in the environment of the process that runWithOwnMounts starts.
-const hasOwnMounts = "CHAOS_HAS_OWN_MOUNTS"
-
-// runWithOwnMounts runs the tests where no other program sees their disks. A container that starts meanwhile would get a copy of
-// each mount. That copy keeps a file system alive after its power was cut, and the next mount brings back the dead one.
-func runWithOwnMounts() error {
-	runtime.LockOSThread() // the death of this thread would count as that of the process
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), hasOwnMounts+"=yes")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	return cmd.Run()
 }
 
 // need skips the test unless this machine can do what every fault stands on.
