@@ -5,6 +5,9 @@ FUZZTIME ?= 10m
 BENCH    ?=
 SEEDS    ?= 10000
 ROUNDS   ?= 40
+HOSTS    ?= 10
+SCENES   ?=
+POLICY   ?=
 TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
@@ -35,9 +38,10 @@ gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(detector),-p 4) -
 
 # The program for hosts is static, and the same commit gives the same bytes.
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
+licenses = GO='$(GO)' configs/licenses.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
+.PHONY: help demo test test-all system hosts lint fuzz simulate chaos crowd faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -109,8 +113,8 @@ faults: ## tests of the tests: planted faults must be found, dying at any named 
 	$(GO) test -count=1 -timeout 30m -tags faults -run 'Failpoints' -v ./test/e2e
 
 # The figures are those of the program for hosts.
-bench bench-all: export CGO_ENABLED = 0
-bench bench-all: export GOFLAGS += -trimpath
+bench bench-all crowd: export CGO_ENABLED = 0
+bench bench-all crowd: export GOFLAGS += -trimpath
 bench: ## measure and write the figures of docs/performance.md and the README, in under ten minutes; BENCH=. runs the packages' own benchmarks that match, too
 	$(GO) run ./test/bench -write
 	$(if $(BENCH),$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...)
@@ -118,9 +122,13 @@ bench: ## measure and write the figures of docs/performance.md and the README, i
 bench-all: bench ## that, and the figures for developers beside their goals; over an hour
 	$(GO) run ./test/bench -repeat 5
 
-build: ## bin/syncagent, static
+crowd: ## HOSTS (10) real agents from one file, and what each costs (root); SCENES=write,cut and POLICY=open or narrow select a part
+	$(GO) test ./test/crowd -count=1 -timeout 0 -v -hosts=$(HOSTS) -scenes='$(SCENES)' -policy='$(POLICY)' $(TESTFLAGS)
+
+build: ## bin/syncagent, static, and the licences of what it links
 	@[ -e bin/syncagent ] || echo 'building bin/syncagent; with a cold cache this takes a minute or two' >&2
 	$(gobuild) -o bin/syncagent ./cmd/syncagent
+	$(licenses) bin/syncagent
 
 install: build ## bin/syncagent into $(DESTDIR)$(PREFIX)/bin
 	install -D -m 0755 bin/syncagent '$(DESTDIR)$(PREFIX)/bin/syncagent'
@@ -132,12 +140,13 @@ packed = dist/linux-$(arch)/syncagent
 deb rpm tar: ## a package for GOARCH (amd64, arm64) under dist/; the same commit gives the same bytes
 	@$(MAKE) --no-print-directory build GOARCH=$$($(GO) env GOHOSTARCH)
 	@mkdir -p $(dir $(packed))
-	if [ $(arch) = $$($(GO) env GOHOSTARCH) ]; then cp bin/syncagent $(packed); \
-	else GOOS=linux GOARCH=$(arch) $(gobuild) -o $(packed) ./cmd/syncagent; fi
+	if [ $(arch) = $$($(GO) env GOHOSTARCH) ]; then cp bin/syncagent bin/syncagent-licenses.txt $(dir $(packed)); \
+	else GOOS=linux GOARCH=$(arch) $(gobuild) -o $(packed) ./cmd/syncagent && $(licenses) $(packed); fi
 	configs/package.sh $@ '$(version)' $(arch) $(packed) bin/syncagent
 
 macos: ## the client for macOS, for GOARCH (arm64, amd64), under dist/
 	GOOS=darwin GOARCH=$(or $(GOARCH),arm64) $(gobuild) -o dist/syncagent-darwin-$(or $(GOARCH),arm64) ./cmd/syncagent
+	$(licenses) dist/syncagent-darwin-$(or $(GOARCH),arm64)
 
 packages: ## all packages for amd64 and arm64, with SHA256SUMS
 	@for arch in amd64 arm64; do for kind in deb rpm tar macos; do $(MAKE) --no-print-directory $$kind GOARCH=$$arch || exit; done; done

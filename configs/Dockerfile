@@ -1,4 +1,4 @@
-# A container with the program and nothing else. From the root of the source, after `make build`:
+# A container with the program, its licences and nothing else. From the root of the source, after `make build`:
 #   docker build -f configs/Dockerfile -t syncagent .
 # /data holds identity, configuration and store. docs/install.md shows how to make and run it.
 FROM scratch AS empty
@@ -7,7 +7,8 @@ WORKDIR /data
 COPY bin/syncagent /syncagent
 
 FROM scratch
-COPY bin/syncagent /syncagent
+# The program and syncagent-licenses.txt.
+COPY bin/syncagent* /
 # A new volume takes its owner from the image. Docker's old builder would make the directory of WORKDIR root's, whatever USER says.
 COPY --from=empty --chown=65532:65532 /data /data
 USER 65532:65532

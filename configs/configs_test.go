@@ -157,7 +157,7 @@ func TestDockerfile(t *testing.T) {
 		got[name] += rest + "\n"
 	}
 	for name, want := range map[string]string{
-		"FROM": "scratch", "COPY": "bin/syncagent /syncagent\n--from=empty --chown=65532:65532 /data /data",
+		"FROM": "scratch", "COPY": "bin/syncagent* /\n--from=empty --chown=65532:65532 /data /data",
 		"USER": "65532:65532", "WORKDIR": "/data", "ENTRYPOINT": `["/syncagent"]`,
 	} {
 		if got[name] != want+"\n" {

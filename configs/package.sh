@@ -4,7 +4,8 @@
 # gives the same bytes.
 #
 # usage: configs/package.sh deb|rpm|tar VERSION GOARCH PROGRAM HOST_PROGRAM
-# PROGRAM is packed; HOST_PROGRAM is the same for this machine, and writes completions and man pages.
+# PROGRAM is packed, with the licences that licenses.sh has written beside it.
+# HOST_PROGRAM is the same for this machine, and writes completions and man pages.
 set -eu
 cd "$(dirname "$0")/.."
 kind=$1 version=${2#v} arch=$3 program=$4 host=$5
@@ -42,9 +43,14 @@ stage() {
 	# Not in /etc: init and join write the configuration there, and an upgrade would ask about every host's, or replace it.
 	put 644 configs/syncagent.yaml usr/share/doc/syncagent/syncagent.yaml
 	install -d "$root/etc/syncagent"
-	for f in README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE docs/*.md docs/*.svg agent/api/v1/syncagent.proto; do # as in the source, for their links
+	for f in *.md LICENSE docs/*.md docs/*.svg agent/api/v1/syncagent.proto; do # as in the source, for their links
 		put 644 "$f" "usr/share/doc/syncagent/$f"
 	done
+	if [ -e "$program-licenses.txt" ]; then
+		put 644 "$program-licenses.txt" usr/share/doc/syncagent/licenses.txt
+	else
+		echo "$0: warning: this package lacks the licences of the linked modules; run configs/licenses.sh $program first" >&2
+	fi
 	for f in configs/alerts.yml configs/dashboard.json configs/github-actions.yml; do put 644 "$f" "usr/share/doc/syncagent/$(basename "$f")"; done
 	"$host" completion bash >"$work/bash"
 	put 644 "$work/bash" usr/share/bash-completion/completions/syncagent
@@ -107,6 +113,7 @@ END
 	cat >"$root/usr/share/doc/syncagent/copyright" <<END
 Copyright: the authors of syncagent
 License: Apache-2.0, see /usr/share/common-licenses/Apache-2.0
+The licences and notices of the linked modules are in /usr/share/doc/syncagent/licenses.txt
 END
 	script() { printf '#!/bin/sh\nset -e\n%s\n' "$2" >"$root/DEBIAN/$1" && chmod 755 "$root/DEBIAN/$1"; }
 	script postinst "[ \"\$1\" = configure ] || exit 0

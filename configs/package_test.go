@@ -62,7 +62,7 @@ func TestPackages(t *testing.T) {
 				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,
-				`/usr/share/doc/syncagent/docs/a.md\n`) {
+				`/usr/share/doc/syncagent/docs/a.md\n`, `/usr/share/doc/syncagent/licenses.txt\n`) {
 				if !regexp.MustCompile(row).MatchString(list) {
 					t.Errorf("no %s in\n%s", row, list)
 				}
@@ -116,7 +116,7 @@ func standInTree(t *testing.T) string {
 		"docs/a.md":     "text",
 		"docs/a.svg":    "<svg/>",
 	}
-	for _, name := range strings.Fields("README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE agent/api/v1/syncagent.proto") {
+	for _, name := range strings.Fields("README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE bin/syncagent-licenses.txt agent/api/v1/syncagent.proto") {
 		files[name] = "text"
 	}
 	for name, text := range files {

@@ -30,6 +30,9 @@ func TestImage(t *testing.T) {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(source, "bin/syncagent"), []byte("the program"), 0o755)
 	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(source, "bin/syncagent-licenses.txt"), []byte("the licences"), 0o644)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,8 +51,11 @@ func TestImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if owner, ok := got["/data"]; len(got) != 2 || !ok || owner != 65532 || read(t, filepath.Join(root, "syncagent")) != "the program" {
+	if owner, ok := got["/data"]; len(got) != 3 || !ok || owner != 65532 || read(t, filepath.Join(root, "syncagent")) != "the program" {
 		t.Errorf("files and their owners: %v", got)
+	}
+	if got := read(t, filepath.Join(root, "syncagent-licenses.txt")); got != "the licences" {
+		t.Errorf("its licences: %q", got)
 	}
 	const format = "{{.OCIv1.Config.User}} {{.OCIv1.Config.Entrypoint}} {{.OCIv1.Config.Cmd}} {{.OCIv1.Config.Env}}"
 	if got := buildah("inspect", "--type=image", "--format="+format, "localhost/syncagent"); !strings.HasPrefix(got, "65532:65532 [/syncagent] [agent] [") ||
