@@ -132,7 +132,7 @@ var (
 )
 
 // topLevel lists the folders of the repository. Those without a package may hold no Go file.
-var topLevel = []string{".ci", "acl", "agent", "cmd", "configs", "crdtstore", "docs", "internal", "p2p", "sync", "test", "tools"}
+var topLevel = []string{".ci", ".github", "acl", "agent", "cmd", "configs", "crdtstore", "docs", "internal", "p2p", "sync", "test", "tools"}
 
 // ignored are folders that no commit holds. Modules of their own are left out, too.
 var ignored = []string{".git", "bin", "dist"}

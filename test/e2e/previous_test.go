@@ -12,12 +12,11 @@ import (
 	"testing"
 )
 
-var previous = flag.String("previous", "", "the program of an earlier version, for TestUpgradeOneHostAtATime")
+var previous = flag.String("previous", "", "the program of an earlier version, for the tests of upgrades")
 
-// TestUpgradeOneHostAtATime goes through an upgrade as docs/install.md describes it: a network made and run by an earlier
-// version, whose hosts change to this one by one. After each step everything that both versions know works between
-// all hosts, and what one of them does not know ends with words.
-func TestUpgradeOneHostAtATime(t *testing.T) {
+// previousFleet returns a network of three hosts that the earlier program has made. Nothing runs yet.
+func previousFleet(t *testing.T) *process.Fleet {
+	t.Helper()
 	if *previous == "" {
 		t.Skip("needs the program of an earlier version: -previous FILE")
 	}
@@ -29,7 +28,22 @@ func TestUpgradeOneHostAtATime(t *testing.T) {
 	for _, h := range hosts {
 		h.Program = older
 	}
-	f := process.Join(t, hosts...)
+	return process.Join(t, hosts...)
+}
+
+// upgrade restarts the agent of a host with this program.
+func upgrade(h *process.Host) {
+	h.Stop()
+	h.Program = process.Program
+	h.Start()
+}
+
+// TestUpgradeOneHostAtATime goes through an upgrade as docs/install.md describes it: a network made and run by an earlier
+// version, whose hosts change to this one by one. After each step everything that both versions know works between
+// all hosts, and what one of them does not know ends with words.
+func TestUpgradeOneHostAtATime(t *testing.T) {
+	t.Parallel()
+	f := previousFleet(t)
 	dirs := map[*process.Host]string{}
 	for _, h := range f.Hosts {
 		dirs[h] = mirror(h, "/files", trigger(h, "/files", "cat $SYNCAGENT_DIR/round"))
@@ -39,9 +53,7 @@ func TestUpgradeOneHostAtATime(t *testing.T) {
 	for round, upgraded := range []string{"nobody", "b", "a", "c"} {
 		for _, h := range f.Hosts {
 			if h.Name == upgraded {
-				h.Stop()
-				h.Program = process.Program
-				h.Start()
+				upgrade(h)
 			}
 		}
 		last := round == len(f.Hosts)

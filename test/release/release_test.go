@@ -1,4 +1,5 @@
-// Package release checks that commands, flags, settings and stored data of the released program still work. Testdata was made by the released program. After a later release, make it again:
+// Package release checks that commands, flags, settings and stored data of the released program still work.
+// Testdata was made by the oldest release, and stays: .ci/run tests the upgrade from the newest one. To record more of it:
 //
 //	go test ./test/release -record PROGRAM -reference FILE
 //
