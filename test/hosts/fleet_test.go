@@ -35,7 +35,7 @@ func fleetOf(t *testing.T, hosts, members int) *reader {
 
 // TestFleet: the host that is no bootstrap host starts first, and the hosts are wiped for the way without a shared secret.
 func TestFleet(t *testing.T) {
-	const wipe = "systemctl disable --now syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"
+	const wipe = "systemctl disable --now syncagent-mirror@web syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"
 	r := network(t, 3, 0)
 	r.read("docs/fleet.md",
 		example{begins: "web1$ syncagent init --fleet"},
@@ -49,9 +49,17 @@ func TestFleet(t *testing.T) {
 				"web2: systemctl start syncagent",
 		},
 		example{begins: "web3$ syncagent hosts"},
-		example{begins: "- hosts: all", except: "Ansible copies the file and starts the unit, as the block before does"},
+		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
 		example{begins: "#cloud-config", except: "so does cloud-init"},
 		example{begins: "web2$ syncagent config check"},
+		example{
+			begins: "mirrors:", on: "web2",
+			before: `web2: syncagent put /conf/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,
+			then: "web2: runuser -u nobody -- grep shared /run/syncagent/conf/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +
+				"web2: sed s,/run/syncagent/,/srv/, /etc/syncagent/syncagent.yaml >draft; syncagent config check --config draft 2>&1 | grep ReadWritePaths=-/srv/conf",
+		},
+		example{begins: "echo 'include", on: "web1 web2 web3"},
+		example{begins: "cat > www/https.conf", on: "web1", before: "web1: " + newCertificate, then: "web1: " + servedByAll},
 		example{begins: "web1$ syncagent acl admit web2"},
 		example{begins: "syncagent acl show", on: "web1", then: "web3: syncagent acl can web2 write /db | grep @db"},
 		example{begins: "syncagent acl invite", on: "web1"},
@@ -65,4 +73,55 @@ func TestFleet(t *testing.T) {
 		},
 		example{begins: "syncagent id new web4", on: "web1", then: "web2: syncagent acl can web4 read /ready"},
 	)
+}
+
+const (
+	newCertificate = "mkdir -p www; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=www -keyout www/privkey.pem -out www/fullchain.pem"
+	servedByAll    = "for host in web1 web2 web3; do curl -fsS --cacert www/fullchain.pem --connect-to www:443:$host:443 https://www/; done"
+)
+
+// TestFirstBoot rebuilds a host again and again. Its script waits for nothing but the start, and must find the fleet's values.
+func TestFirstBoot(t *testing.T) {
+	const (
+		wipe      = "systemctl disable --now syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent /srv/conf .local/state"
+		once      = "syncagent mirror /conf /srv/conf --once; [ $(ls /srv/conf | wc -l) = 300 ]"
+		ifAbsent  = "code=0; syncagent put /db/password generated --if-absent || code=$?; [ $code = 6 ]"
+		replace   = "syncagent acl admit web3 --replace -y"
+		servesOwn = `echo 'include /etc/ssl/own/*.conf;' >/etc/nginx/conf.d/own.conf
+syncagent mirror '/hosts/{self}' /etc/ssl/own --service own --check 'nginx -t' --on-change 'systemctl reload-or-restart nginx'`
+		site = "server { listen 443 ssl; ssl_certificate /etc/ssl/own/fullchain.pem; ssl_certificate_key /etc/ssl/own/privkey.pem; return 200; }"
+	)
+	starts := 3
+	if *long {
+		starts = 20
+	}
+	r := fleetOf(t, 3, 3)
+	admin, rebuilt := r.host("web1"), r.host("web3")
+	admin.must("mkdir conf; for n in $(seq 300); do echo $n >conf/$n; done; syncagent import conf /conf; syncagent put /db/password live --wait all")
+	var names []string
+	for _, name := range []string{"web3", "web2", "web1"} {
+		names = append(names, strings.Fields(r.host(name).must("syncagent id"))[0])
+	}
+	for n := range starts {
+		if n > 0 {
+			admin.must(replace)
+		}
+		rebuilt.must(wipe)
+		lines := []string{startsFromFile, once, ifAbsent}
+		if n%2 == 1 { // so that neither relies on the other's wait
+			lines = []string{startsFromFile, ifAbsent, once}
+		}
+		rebuilt.must(strings.Join(lines, "\n"))
+	}
+	admin.must("syncagent get /db/password | grep -x live")
+
+	// The last host runs its service before it gets its old name back.
+	for _, h := range r.hosts {
+		h.must(servesOwn)
+	}
+	admin.must(newCertificate + "; echo '" + site + "' >www/https.conf; " + replace)
+	for _, name := range names {
+		admin.must("syncagent import www /hosts/" + name + " --wait all --for triggered")
+	}
+	admin.soon(servedByAll)
 }
