@@ -78,9 +78,18 @@ func read(file string, limit int64) ([]byte, fs.FileInfo, error) {
 		}
 		defer f.Close() //nolint:errcheck // read only
 	}
+	return readOpen(f, limit)
+}
+
+// readOpen is read for an open file. It looks for a drained pipe again, because macOS gives the name /dev/fd/N another inode number
+// than the open pipe.
+func readOpen(f *os.File, limit int64) ([]byte, fs.FileInfo, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, nil, err
+	}
+	if in, ok := drainedInput(info); ok {
+		return in.text, info, nil
 	}
 	pipe := info.Mode()&pipeModes != 0
 	if !pipe && !info.Mode().IsRegular() { // a terminal would show the key
@@ -93,7 +102,7 @@ func read(file string, limit int64) ([]byte, fs.FileInfo, error) {
 	if int64(len(text)) > limit {
 		return nil, nil, fmt.Errorf("%s is over the limit of %d bytes", f.Name(), limit)
 	}
-	if pipe || file == Stdin {
+	if pipe || f == os.Stdin {
 		drained.Lock()
 		defer drained.Unlock()
 		drained.inputs = append(drained.inputs, input{info, text})

@@ -52,3 +52,13 @@ func TestKeysFromPipes(t *testing.T) {
 		t.Errorf("a device: %v", err)
 	}
 }
+
+// On macOS, the name of a pipe does not show that it was read before.
+func TestDrainedPipeIsRecognisedOnceItIsOpen(t *testing.T) {
+	pipe, _ := pipeWith(t, "key")
+	for range 2 {
+		if text, _, err := readOpen(pipe, maxKeyBytes); err != nil || string(text) != "key" {
+			t.Errorf("%q, %v", text, err)
+		}
+	}
+}
