@@ -429,3 +429,59 @@ func TestG14_DeploymentLeavesAStoppedChangeHeld(t *testing.T) {
 		}
 	}, balancers[0], balancers[1])
 }
+
+func TestG14_BackendsWaitOnlyBrieflyForADeadHost(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, passes := range map[string]bool{"backend": true, "site": false} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				d := deployment{world: w}
+				d.start("10s")
+				if passes {
+					w.register(name, "new")
+				} else {
+					w.write(map[string]string{name: "new"})
+				}
+				d.pass(3 * time.Second)
+				w.hosts[0].switchOff()
+				d.pass(50 * time.Second)
+				for _, h := range w.hosts[1:3] {
+					if strings.Contains(h.state(), name+"=new") != passes {
+						w.t.Error(h)
+					}
+				}
+			}, balancers[0], balancers[1])
+		})
+	}
+}
+
+func TestBackendsLeaveAServiceThatIsDown(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w}
+		d.start("10s")
+		first := w.hosts[0]
+		w.makeIll(first)
+		w.register("web0", "")
+		d.abandon("web1")
+		d.pass(simSettle / 2)
+		if strings.Contains(first.state(), "web0") || strings.Contains(first.state(), "web1") {
+			w.t.Error(first)
+		}
+	}, balancers[0], balancers[1])
+}
+
+func TestG14_WriteAfterARollbackExcusesNoBadChange(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		d := deployment{world: w}
+		d.start("30s")
+		w.write(map[string]string{"site": "bad"})
+		d.pass(36 * time.Second) // the old files are being probed
+		w.register("extra", "up")
+		d.pass(2 * simSettle)
+		w.wantBadOn(1)
+		w.wantLoaded("bad", 1)
+	}, balancers[3])
+}

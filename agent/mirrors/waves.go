@@ -377,6 +377,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	if !slices.Equal(g.before, awaited) {
 		g.begin(change, awaited)
+		g.turn.SetExpiring(g.Tests&testsTemplate != 0 && len(expiringOf(g.Store, awaited)) == len(awaited))
 		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
 	g.turn.Members(members)

@@ -139,3 +139,15 @@ func TestWritesDoNotKeepAProbeFromItsVerdict(t *testing.T) {
 	s.start(m)
 	eventually(t, "refused", func() bool { return strings.Contains(m.Status().LastError, "the probe failed") })
 }
+
+func TestServiceThatFailsNowAndThenBlamesNoChange(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Trial = shell(s.reload)
+	s.mustOnce()
+	turn := "'" + s.served + ".turn'"
+	s.opt.Probe = shell("! rm " + turn + " && touch " + turn) // every second run fails
+	s.src.write(put("/p/a", "204"))
+	m := s.run()
+	eventually(t, "another try", func() bool { return strings.Contains(m.Status().LastError, "it is tried again") })
+}

@@ -186,7 +186,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", failure)
 	}
 	refusal.Retry = rb.loader.staysDown() || rb.stepper.Incomplete()
-	if byProbe && failure == "" && rb.prober.probe(ctx, paths, (*check.Probe).Answers).Err != nil {
+	if byProbe && failure == "" && rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err != nil {
 		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
 	}
 	switch {
@@ -200,11 +200,12 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 }
 
 // probes reports whether the probe judges a change. A mirror that fills an empty directory has nothing to go back to, and its service
-// may wait for these files before it starts.
+// may wait for these files before it starts. If backends leave a service that is down, the probe could only bring dead ones back,
+// while new ones wait.
 func (rb *rollback) probes(trial []journal.Undo) bool {
 	replaces := slices.ContainsFunc(trial, func(t journal.Undo) bool { return t.Saved })
 	fillsEmpty := rb.stepper.Fills() && !rb.once && !replaces
-	return len(rb.o.Probe) > 0 && !fillsEmpty
+	return len(rb.o.Probe) > 0 && !fillsEmpty && !rb.stepper.DropsWhileDown()
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused.

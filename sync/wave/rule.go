@@ -26,7 +26,13 @@ type state struct {
 	idle    bool          // it waits, but not for its turn
 	lost    bool          // another host is to take its place, whatever its kind
 	hosts   int           // see Answer
+	urgent  bool          // see Turn.SetExpiring
 	fault   string
+}
+
+// awayTooLong reports whether the others continue without a host that is away.
+func (h *state) awayTooLong() bool {
+	return h.since >= giveUpAfter || h.urgent && h.since >= comeBack
 }
 
 // tally sums up the hosts that were asked.
@@ -61,7 +67,7 @@ func count(hold time.Duration, self ID, others []state) tally {
 			continue
 		case h.kind == Away && !earlier: // it cannot have had its turn
 			continue
-		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
+		case h.kind == Away && h.awayTooLong(), h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
 			t.lost = append(t.lost, h)
 			continue
 		case !h.partial:

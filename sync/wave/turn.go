@@ -37,6 +37,8 @@ type Turn struct {
 	looked time.Time // the last Look
 	last   Verdict
 	unused time.Time // since when the same host has left its turn unused
+
+	expiring bool // see SetExpiring
 }
 
 // host is what is known of another host.
@@ -109,6 +111,10 @@ func (t *Turn) Replaced() { t.replaced = true }
 
 // MayRepair says that the next change follows one that this host has not run well. So it waits for no host that is off already.
 func (t *Turn) MayRepair() { t.repairs = true }
+
+// SetExpiring says whether the change only puts or deletes values with a TTL in a template. Such a change waits only briefly for a host
+// that is away, because the values that it replaces expire meanwhile.
+func (t *Turn) SetExpiring(expiring bool) { t.expiring = expiring }
 
 // Recall gives the next Look the blocker that its change had before a restart, or that an earlier change had: see Blocker.Earlier.
 // Blocker.Exposed is for an earlier change only.
@@ -200,7 +206,7 @@ func (h *host) held() time.Duration {
 
 // stateOf returns a host as the rule sees it; false if it takes no part.
 func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
-	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts}
+	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts, urgent: t.expiring}
 	switch {
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)

@@ -22,6 +22,8 @@ const (
 	DefaultHold = 10 * time.Second
 	// briefHold gives a service the time to load its files.
 	briefHold = 3 * time.Second
+	// maxHoldAgain keeps a long hold from delaying a refusal until the waves give this host up.
+	maxHoldAgain = time.Minute
 	// patience is how long a later change waits for a probe, unless it may repair one that fails.
 	// It is above DefaultHold, so only a long hold is cut short.
 	patience = 15 * time.Second
@@ -49,10 +51,23 @@ func (p *Probe) HoldsBriefly(ctx context.Context) trigger.Result {
 	return p.succeedsFor(ctx, min(p.Hold, briefHold))
 }
 
-// Answers runs the probe until it succeeds once, or has failed.
-func (p *Probe) Answers(ctx context.Context) trigger.Result { return p.succeedsFor(ctx, 0) }
+// HoldsAgain is Holds for the files that a rollback has restored. One success would not do: a service that fails now and then would
+// put the blame on every change. If it is cut short, the last run decides.
+func (p *Probe) HoldsAgain(ctx context.Context) trigger.Result {
+	r, good := p.run(ctx, min(p.Hold, maxHoldAgain))
+	if good {
+		return trigger.Result{}
+	}
+	return r
+}
 
 func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result {
+	r, _ := p.run(ctx, d)
+	return r
+}
+
+// run runs the probe until it has succeeded for d. Good reports whether it was succeeding when it ended, for whatever reason.
+func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, good bool) {
 	toComeUp, between := min(p.Hold, p.Command.Timeout), min(p.Hold/4, time.Second)
 	began := time.Now()
 	loadedAt := began
@@ -67,7 +82,7 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 		}
 		switch {
 		case r.Err != nil && time.Since(loadedAt) >= toComeUp:
-			return r
+			return r, false
 		case r.Err != nil:
 			goodSince = time.Time{}
 		case !loaded:
@@ -76,14 +91,14 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 			goodSince = start
 		}
 		if !goodSince.IsZero() && start.Sub(goodSince) >= d {
-			return r
+			return r, true
 		}
 		waits, mayRepair := p.Overtaken()
 		if r.Err != nil && mayRepair || waits && time.Since(began) >= patience {
-			return trigger.Result{Exit: -1, Err: ErrOvertaken}
+			return trigger.Result{Exit: -1, Err: ErrOvertaken}, !goodSince.IsZero()
 		}
 		if !pause.For(ctx, between) {
-			return trigger.Result{Exit: -1, Err: ctx.Err()}
+			return trigger.Result{Exit: -1, Err: ctx.Err()}, !goodSince.IsZero()
 		}
 	}
 }

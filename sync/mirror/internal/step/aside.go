@@ -273,9 +273,17 @@ func (all *parts) textWithoutAside(whole Planned, change string) Planned {
 	return whole
 }
 
+// onlyDrops reports whether a step with some differences removes values with a TTL, and changes nothing else.
+func (all *parts) onlyDrops(some []difference) bool {
+	doesMore := func(d difference) bool { return !d.expires || !d.Version.IsZero() }
+	removes := len(some) > 0 || all.expired
+	return removes && !all.moves && !slices.ContainsFunc(some, doesMore)
+}
+
 // wholeStep returns the step to the state of the source, less what is set aside.
 func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 	whole := step{whole: true, change: s.digestChange(all.differences), items: p.Changes()}
+	whole.drops = all.onlyDrops(all.differences)
 	if len(all.aside) == 0 {
 		return whole
 	}
@@ -290,7 +298,7 @@ func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 
 // asideStep returns the step that adds values to the last good state; false if no such text can be made.
 func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values []difference) (st step, ok bool, err error) {
-	st = step{aside: true, change: s.digestChange(values)}
+	st = step{aside: true, drops: all.onlyDrops(values), change: s.digestChange(values)}
 	if s.o.Composer != nil {
 		next := maps.Clone(all.top)
 		for _, d := range values {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"sync"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -121,6 +122,8 @@ func (s *Stepper) refusalOf(st step) string {
 // NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
 // nothing about the change, and must not stop other hosts.
 func (s *Stepper) NoteAttempt(isDown func() bool) error {
+	isDown = sync.OnceValue(isDown) // it runs the probe
+	s.step.unprobed = s.o.Probes && s.step.drops && !s.step.forced && isDown()
 	if !s.o.Waves || s.step.forced {
 		return nil
 	}

@@ -176,6 +176,9 @@ func (s *Stepper) InTurn() bool {
 // host relies on its verdict.
 func (s *Stepper) IsInterim() bool { return s.step.interim }
 
+// DropsWhileDown reports whether the step that is under way only removes values with a TTL from a service that was down before it.
+func (s *Stepper) DropsWhileDown() bool { return s.step.unprobed }
+
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
 
@@ -190,14 +193,16 @@ func (s *Stepper) desired(path string) plan.Desired {
 
 // step is what one call of apply is meant to do.
 type step struct {
-	items   []plan.Item
-	forced  bool   // no command can refuse it
-	whole   bool   // it ends at the state of the source, apart from what is set aside
-	aside   bool   // it adds values that are set aside
-	interim bool   // see IsInterim
-	down    bool   // with aside: the service did not work before it
-	change  string // digest of the change in it
-	values  Values // of its text, if another one may have been composed since
+	items    []plan.Item
+	forced   bool   // no command can refuse it
+	whole    bool   // it ends at the state of the source, apart from what is set aside
+	aside    bool   // it adds values that are set aside
+	interim  bool   // see IsInterim
+	drops    bool   // it only removes values with a TTL
+	unprobed bool   // see DropsWhileDown
+	down     bool   // with aside: the service did not work before it
+	change   string // digest of the change in it
+	values   Values // of its text, if another one may have been composed since
 }
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
@@ -264,6 +269,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	untried := len(exempt.items) > 0 && !tried.exempt && s.refusalOf(exempt) == ""
 	if untried && onTop && first && !s.expiriesWait(all) {
 		tried.exempt = true
+		exempt.drops = all.onlyDrops(nil)
 		exempt.interim = s.o.Waves && !all.moves && s.backendsWait(all)
 		err := s.applyPart(ctx, p, exempt)
 		s.noteRollout(all, exempt)
