@@ -31,6 +31,9 @@ type deployment struct {
 	every    time.Duration
 	deletes  bool // else the old backend only ceases to renew
 	replaced int
+
+	// After each refusal, the old files are probed for one hold. Extra is how many backends come meanwhile; so many more are deployed.
+	refusals, extra int
 }
 
 const deployed = 6 // backends at any time
@@ -41,7 +44,12 @@ func (d *deployment) start(hold string) {
 	d.backends.mu.Lock()
 	d.backends.ttl = 15 * time.Second
 	d.backends.mu.Unlock()
-	for i := range deployed {
+	if d.refusals > 0 {
+		each, err := time.ParseDuration(hold)
+		d.must(err)
+		d.extra = int((time.Duration(d.refusals)*each + d.every - 1) / d.every)
+	}
+	for i := range deployed + d.extra {
 		d.register(fmt.Sprint("web", i), "up")
 	}
 	for _, h := range d.hosts[:3] {
@@ -72,7 +80,7 @@ func (d *deployment) abandon(name string) {
 func (d *deployment) replace(n, mayLack int) {
 	d.t.Helper()
 	for range n {
-		d.register(fmt.Sprint("web", d.replaced+deployed), "up")
+		d.register(fmt.Sprint("web", d.replaced+deployed+d.extra), "up")
 		if old := fmt.Sprint("web", d.replaced); d.deletes {
 			d.register(old, "")
 		} else {
@@ -80,7 +88,7 @@ func (d *deployment) replace(n, mayLack int) {
 		}
 		d.replaced++
 		d.pass(d.every)
-		d.wantEverywhere(fmt.Sprintf("web%d=up", d.replaced+deployed-1-mayLack))
+		d.wantEverywhere(fmt.Sprintf("web%d=up", d.replaced+deployed+d.extra-1-mayLack))
 	}
 }
 
@@ -121,11 +129,11 @@ func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withHosts(t, func(w *world) {
-				d := deployment{world: w, every: 14 * time.Second, deletes: name == "site"}
+				d := deployment{world: w, every: 14 * time.Second, deletes: name == "site", refusals: 2}
 				d.start("10s")
 				d.replace(2, 4)
 				fault(w)
-				d.replace(6, 5)
+				d.replace(6+d.extra, 5+d.extra)
 				d.replace(2, 3)
 				w.wantBadOn(1)
 				w.wantLoaded("bad", 2) // beside other backends, and alone
@@ -262,12 +270,12 @@ func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
 func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
-		d := deployment{world: w, every: 8 * time.Second}
+		d := deployment{world: w, every: 8 * time.Second, refusals: 2}
 		d.start("10s")
 		for _, logo := range []string{"new", "bad"} {
 			d.replace(2, 4)
 			w.beginRollout(logo)
-			d.replace(6, 5)
+			d.replace(6+d.extra, 5+d.extra)
 			snap, err := w.store.Snapshot()
 			w.must(err)
 			staged := progress.PathVersion{Path: rollout.FilePath("/app", "logo")}
@@ -328,12 +336,12 @@ func TestG14_BackendThatRestartsRetriesNoRefusedChange(t *testing.T) {
 func TestG14_DeploymentRetriesNoRefusedEdit(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
-		d := deployment{world: w, every: 8 * time.Second}
+		d := deployment{world: w, every: 8 * time.Second, refusals: 1}
 		d.start("10s")
 		d.replace(2, 4)
 		h := w.hosts[1]
 		w.must(os.WriteFile(filepath.Join(h.top, "template"), []byte(`{{range ls "/app"}}{{.Value}} {{end}}bad`), 0o600))
-		d.replace(8, 6) // a backend that shares the step of the edit gets a probe of its own, and later ones wait for it
+		d.replace(8+d.extra, 6+d.extra) // a backend that shares the step of the edit gets a probe of its own, and later ones wait for it
 		d.replace(4, 5)
 		if ran := h.saw("ran"); strings.Count(fmt.Sprint(ran), "bad") != 1 {
 			w.t.Errorf("it saw %q", ran)
