@@ -31,6 +31,10 @@ type Coverage struct {
 	LackingTags []byte   `json:"lacking_tags,omitempty"` // the tags of all of them; empty if they are too many
 	// LackingAuthors names some of those who wrote them.
 	LackingAuthors []string `json:"lacking_authors,omitempty"`
+
+	// Lost counts the paths whose newest version it had given up, and whose author was retired. They count as covered.
+	Lost        int64 `json:"lost,omitempty"`
+	LostWritten int64 `json:"lost_written,omitempty"` // when the newest of these versions was written, Unix milliseconds
 }
 
 const (
@@ -131,10 +135,11 @@ type coverageScan struct {
 	sys     record.Tag
 	above   map[record.Tag]string // the keys of out.Withheld, except "/"
 
-	decided record.Tag // the last path whose other slots do not matter
-	out     Coverage
-	late    awaited
-	tags    map[record.Tag]bool // of the late paths
+	decided  record.Tag // the last path whose other slots do not matter
+	lastLost record.Tag // the last path in out.Lost
+	out      Coverage
+	late     awaited
+	tags     map[record.Tag]bool // of the late paths
 }
 
 func newCoverageScan(n *Snapshot, reader record.PublicKey, only awaited) *coverageScan {
@@ -189,6 +194,9 @@ func (c *coverageScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 	case !reads:
 		c.withheld(s)
 	case c.rules.Holds(s) && !c.unready[s.Version.Write]: // it is shown
+	case c.n.lost(s):
+		c.lost(s)
+		return true, nil // an older slot decides
 	case c.only == nil:
 		c.lacking(s)
 	default:
@@ -215,6 +223,15 @@ func (c *coverageScan) withheld(s *view.Slot) {
 			c.out.Withheld[prefix]++
 		}
 	}
+}
+
+func (c *coverageScan) lost(s *view.Slot) {
+	if s.PathKey() == c.lastLost {
+		return
+	}
+	c.lastLost = s.PathKey()
+	c.out.Lost++
+	c.out.LostWritten = max(c.out.LostWritten, s.Version.HLC.Milli())
 }
 
 func (c *coverageScan) lacking(s *view.Slot) {

@@ -20,6 +20,7 @@ type Gaps struct {
 	NotArrived  int64 // paths that show no value, and whose newest version has not arrived
 	Outdated    int64 // paths that show an older value, because their newest version has not arrived
 	HistoryGone bool  // paths that were deleted since GapQuery.Since may be forgotten
+	Lost        int64 // paths whose newest version was given up, and has a retired author; the list counts as complete without it
 }
 
 // GapQuery describes a list.
@@ -124,9 +125,16 @@ type gapCounter struct {
 
 // scan counts the gaps among the paths whose keys begin with some bytes.
 func (c *gapCounter) scan(ctx context.Context, paths []byte) error {
-	var decided record.Tag
+	var decided, lost record.Tag
 	return schema.ScanSlots(c.n.view, paths, nil, true, func(_ []byte, s *view.Slot) (more bool, err error) {
-		if s.PathKey() == decided || !c.covers(s.Tags) || !c.rules.Decides(s) { // the highest slot of a path comes first
+		if s.PathKey() == decided || !c.covers(s.Tags) { // the highest slot of a path comes first
+			return true, ctx.Err()
+		}
+		if s.PathKey() != lost && c.n.lost(s) {
+			lost = s.PathKey()
+			c.gaps.Lost++
+		}
+		if !c.rules.Decides(s) {
 			return true, ctx.Err()
 		}
 		decided = s.PathKey()

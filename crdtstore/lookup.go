@@ -73,8 +73,18 @@ func (n *Snapshot) Lookup(path string) (Lookup, error) {
 // lookupRules is viewRules for view.Latest.
 func (n *Snapshot) lookupRules(failed *error) *view.Rules {
 	rules := n.viewRules(failed)
-	rules.Unobtainable = n.s.loop.Unobtainable(n.policy)
+	nobodyHas := n.s.loop.Unobtainable(n.policy)
+	rules.Unobtainable = func(s *view.Slot) bool { return n.lost(s) || nobodyHas(s) }
 	return rules
+}
+
+// lost reports whether a version was given up, and its author is retired. Readers and backups do without it.
+func (n *Snapshot) lost(s *view.Slot) bool {
+	if s.Holds() || n.policy.Live(s.Author) {
+		return false
+	}
+	_, givenUp := n.s.loop.Wants.GivenUp(s.PathKey(), s.Version)
+	return givenUp
 }
 
 // ended reports whether a slot is known to be a delete, or to have expired.

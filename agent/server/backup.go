@@ -56,6 +56,7 @@ func (s *service) Backup(ctx context.Context, _ *connect.Request[apiv1.BackupReq
 	err = stream.Send(&apiv1.BackupResponse{
 		BlocksDone: head.Blocks, Blocks: head.Blocks, Entries: head.Entries, MissingEntries: c.Lacking, ViewDigest: head.ViewDigest,
 		Narrow: c.Narrow, ReadablePrefixes: c.Prefixes, WithheldPaths: c.Withheld["/"], FullReaders: c.FullReaders,
+		LostPaths: c.Lost, LostWrittenMs: c.LostWritten,
 	})
 	return cmp.Or(err, incomplete, lacking(c))
 }

@@ -1754,7 +1754,13 @@ type WaitRequest struct {
 	// Members that are not connected do not count. Not with agents or hosts.
 	Connected bool `protobuf:"varint,8,opt,name=connected,proto3" json:"connected,omitempty"`
 	// In place of version, for paths of different writes: the version of each of paths, with its index.
-	Versions      []string `protobuf:"bytes,9,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []string `protobuf:"bytes,9,rep,name=versions,proto3" json:"versions,omitempty"`
+	// The caller has found these versions in place. Only hosts that answer, and lack or have refused one of them, are waited for.
+	Unchanged bool `protobuf:"varint,10,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// With unchanged: the peer IDs of the only hosts to ask, from in_doubt of the last answer. Empty: all.
+	InDoubt []string `protobuf:"bytes,11,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	// In place of paths and versions: wait until this agent knows the writes of the hosts that may read something at or below this prefix.
+	CatchUp       string `protobuf:"bytes,12,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1852,6 +1858,27 @@ func (x *WaitRequest) GetVersions() []string {
 	return nil
 }
 
+func (x *WaitRequest) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *WaitRequest) GetInDoubt() []string {
+	if x != nil {
+		return x.InDoubt
+	}
+	return nil
+}
+
+func (x *WaitRequest) GetCatchUp() string {
+	if x != nil {
+		return x.CatchUp
+	}
+	return ""
+}
+
 type WaitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As many as were asked for got there.
@@ -1861,7 +1888,9 @@ type WaitResponse struct {
 	// Names of the other members that may read one of the paths. They may be there and not have said so.
 	Lacking []string `protobuf:"bytes,3,rep,name=lacking,proto3" json:"lacking,omitempty"`
 	// How far each of them is, this agent first.
-	Hosts         []*HostProgress `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Hosts []*HostProgress `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	// With unchanged: the peer IDs of the hosts that may lack other versions. Empty: further requests would find nothing.
+	InDoubt       []string `protobuf:"bytes,5,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1920,6 +1949,13 @@ func (x *WaitResponse) GetLacking() []string {
 func (x *WaitResponse) GetHosts() []*HostProgress {
 	if x != nil {
 		return x.Hosts
+	}
+	return nil
+}
+
+func (x *WaitResponse) GetInDoubt() []string {
+	if x != nil {
+		return x.InDoubt
 	}
 	return nil
 }
@@ -2775,7 +2811,9 @@ type Gaps struct {
 	// With changed_since: paths that were deleted since then may be forgotten.
 	HistoryGone bool `protobuf:"varint,5,opt,name=history_gone,json=historyGone,proto3" json:"history_gone,omitempty"`
 	// With not_readable: a few hosts that may read the whole prefix, if the caller may see the policy.
-	Readers       []string `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
+	Readers []string `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
+	// Paths whose newest version was given up, and has a retired author. The list counts as complete without these versions.
+	Lost          int64 `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2850,6 +2888,13 @@ func (x *Gaps) GetReaders() []string {
 		return x.Readers
 	}
 	return nil
+}
+
+func (x *Gaps) GetLost() int64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
 }
 
 type ListResponse struct {
@@ -5562,6 +5607,10 @@ type BackupResponse struct {
 	// With narrow: how many paths the backup leaves out for that reason, and some hosts that may read everything.
 	WithheldPaths int64    `protobuf:"varint,9,opt,name=withheld_paths,json=withheldPaths,proto3" json:"withheld_paths,omitempty"`
 	FullReaders   []string `protobuf:"bytes,10,rep,name=full_readers,json=fullReaders,proto3" json:"full_readers,omitempty"`
+	// Paths whose newest version was given up, and has a retired author. They are not among missing_entries. In the last message.
+	LostPaths int64 `protobuf:"varint,11,opt,name=lost_paths,json=lostPaths,proto3" json:"lost_paths,omitempty"`
+	// With lost_paths: when the newest of these versions was written, in Unix milliseconds.
+	LostWrittenMs int64 `protobuf:"varint,12,opt,name=lost_written_ms,json=lostWrittenMs,proto3" json:"lost_written_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5664,6 +5713,20 @@ func (x *BackupResponse) GetFullReaders() []string {
 		return x.FullReaders
 	}
 	return nil
+}
+
+func (x *BackupResponse) GetLostPaths() int64 {
+	if x != nil {
+		return x.LostPaths
+	}
+	return 0
+}
+
+func (x *BackupResponse) GetLostWrittenMs() int64 {
+	if x != nil {
+		return x.LostWrittenMs
+	}
+	return 0
 }
 
 // Agents that send no decisions refuse these fields.
@@ -8009,9 +8072,13 @@ type HostReport struct {
 	// It knows that the asking member has stopped. Only between members.
 	AskerStopped bool `protobuf:"varint,22,opt,name=asker_stopped,json=askerStopped,proto3" json:"asker_stopped,omitempty"`
 	// Of the policy in force there. Empty: it has none, or its release does not say.
-	PolicyHash    string `protobuf:"bytes,30,opt,name=policy_hash,json=policyHash,proto3" json:"policy_hash,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PolicyHash string `protobuf:"bytes,30,opt,name=policy_hash,json=policyHash,proto3" json:"policy_hash,omitempty"`
+	// Prefixes of running mirrors whose files may be behind the store. "/" stands for those that the asker may not read. Only between members.
+	FilesBehind []string `protobuf:"bytes,40,rep,name=files_behind,json=filesBehind,proto3" json:"files_behind,omitempty"`
+	// The same for mirrors whose commands have not passed all files.
+	CommandsBehind []string `protobuf:"bytes,41,rep,name=commands_behind,json=commandsBehind,proto3" json:"commands_behind,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
@@ -8154,6 +8221,20 @@ func (x *HostReport) GetPolicyHash() string {
 		return x.PolicyHash
 	}
 	return ""
+}
+
+func (x *HostReport) GetFilesBehind() []string {
+	if x != nil {
+		return x.FilesBehind
+	}
+	return nil
+}
+
+func (x *HostReport) GetCommandsBehind() []string {
+	if x != nil {
+		return x.CommandsBehind
+	}
+	return nil
 }
 
 // WaveQuestion asks a member whether its mirrors have run a change. Only between members.
@@ -10266,7 +10347,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
 	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x1d\n" +
 	"\n" +
-	"renewed_as\x18\x16 \x01(\tR\trenewedAs\"\x99\x02\n" +
+	"renewed_as\x18\x16 \x01(\tR\trenewedAs\"\xed\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -10276,12 +10357,17 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05hosts\x18\x06 \x03(\tR\x05hosts\x12)\n" +
 	"\x05stage\x18\a \x01(\x0e2\x13.syncagent.v1.StageR\x05stage\x12\x1c\n" +
 	"\tconnected\x18\b \x01(\bR\tconnected\x12\x1a\n" +
-	"\bversions\x18\t \x03(\tR\bversions\"\x86\x01\n" +
+	"\bversions\x18\t \x03(\tR\bversions\x12\x1c\n" +
+	"\tunchanged\x18\n" +
+	" \x01(\bR\tunchanged\x12\x19\n" +
+	"\bin_doubt\x18\v \x03(\tR\ainDoubt\x12\x19\n" +
+	"\bcatch_up\x18\f \x01(\tR\acatchUp\"\xa1\x01\n" +
 	"\fWaitResponse\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x16\n" +
 	"\x06stored\x18\x02 \x03(\tR\x06stored\x12\x18\n" +
 	"\alacking\x18\x03 \x03(\tR\alacking\x120\n" +
-	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\"\xb8\x02\n" +
+	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\x12\x19\n" +
+	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\"\xb8\x02\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -10353,7 +10439,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
 	"\n" +
 	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
-	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xbb\x01\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xcf\x01\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
@@ -10361,7 +10447,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"notArrived\x12\x1a\n" +
 	"\boutdated\x18\x04 \x01(\x03R\boutdated\x12!\n" +
 	"\fhistory_gone\x18\x05 \x01(\bR\vhistoryGone\x12\x18\n" +
-	"\areaders\x18\x06 \x03(\tR\areaders\"}\n" +
+	"\areaders\x18\x06 \x03(\tR\areaders\x12\x12\n" +
+	"\x04lost\x18\n" +
+	" \x01(\x03R\x04lost\"}\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +
@@ -10570,7 +10658,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x16\n" +
 	"\x06hidden\x18\x02 \x03(\tR\x06hidden\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x0f\n" +
-	"\rBackupRequest\"\xd0\x02\n" +
+	"\rBackupRequest\"\x97\x03\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1f\n" +
 	"\vblocks_done\x18\x02 \x01(\x03R\n" +
@@ -10584,7 +10672,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11readable_prefixes\x18\b \x03(\tR\x10readablePrefixes\x12%\n" +
 	"\x0ewithheld_paths\x18\t \x01(\x03R\rwithheldPaths\x12!\n" +
 	"\ffull_readers\x18\n" +
-	" \x03(\tR\vfullReaders\"S\n" +
+	" \x03(\tR\vfullReaders\x12\x1d\n" +
+	"\n" +
+	"lost_paths\x18\v \x01(\x03R\tlostPaths\x12&\n" +
+	"\x0flost_written_ms\x18\f \x01(\x03R\rlostWrittenMs\"S\n" +
 	"\vShowRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +
@@ -10758,7 +10849,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
 	"\astopped\x18\n" +
 	" \x01(\bR\astopped\x12+\n" +
-	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\x9b\x04\n" +
+	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xe7\x04\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -10779,7 +10870,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
 	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
 	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
-	"policyHash\"\xa8\x02\n" +
+	"policyHash\x12!\n" +
+	"\ffiles_behind\x18( \x03(\tR\vfilesBehind\x12'\n" +
+	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\"\xa8\x02\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +

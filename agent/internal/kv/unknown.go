@@ -116,6 +116,7 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 	found, err := b.gaps(ctx, q)
 	out := &apiv1.Gaps{
 		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
+		Lost: found.Lost,
 	}
 	if found.NotReadable > 0 {
 		out.Readers = s.hostsWith(ctx, toRead, b.Prefix)

@@ -46,6 +46,9 @@ The file records what it does not cover. On a host that may read only a part, th
 It exits with 8 and leaves an earlier FILE unchanged if a value that this host may read has not
 arrived, or if an empty backup would replace one with values. --partial accepts all three.
 
+If this host has given up waiting for a value, and its author is retired, the command only warns.
+It keeps the earlier file once, as FILE.before-loss-TIME.
+
 If a value is damaged on this host, the backup is written without it, the command names its path,
 and the exit code is 8. Back up again when this host has fetched the value, or on another host. An
 incomplete backup keeps the file that it replaces as FILE.before-damage, unless that exists.
@@ -108,7 +111,10 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 		err = checkReplaces(name, last, stream.Err())
 	}
 	if err == nil && replaces && damaged {
-		keepEarlier(env, name)
+		keepBeforeDamage(env, name)
+	}
+	if err == nil && replaces && last.GetLostPaths() > 0 {
+		err = keepBeforeLoss(env, name, last)
 	}
 	if e := finish(err); e != nil && err == nil {
 		return api.Errorf("file", "write %s: %w", name, ioerr.Reason(e))
@@ -116,6 +122,7 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	if err != nil {
 		return err
 	}
+	warnLost(env, "the backup", last.GetLostPaths())
 	if last.GetNarrow() && !o.partial {
 		warnNarrow(env, "this host", last.GetReadablePrefixes(), last.GetWithheldPaths(), last.GetFullReaders())
 	}
@@ -123,7 +130,7 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	case name != "-" && env.JSON():
 		cli.PrintJSON(env.Stdout, map[string]any{
 			"file": name, "bytes": size, "blocks": last.GetBlocks(), "entries": last.GetEntries(), "view_digest": last.GetViewDigest(),
-			"missing_entries": last.GetMissingEntries(), "withheld_paths": last.GetWithheldPaths(),
+			"missing_entries": last.GetMissingEntries(), "withheld_paths": last.GetWithheldPaths(), "lost_paths": last.GetLostPaths(),
 		})
 	case name != "-":
 		env.Note("%d entries in %s, %d bytes", last.GetEntries(), name, size)

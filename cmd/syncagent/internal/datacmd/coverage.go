@@ -50,6 +50,7 @@ func warnUncovered(env *cli.Env, b *backup.Backup) {
 	if c.Narrow {
 		warnNarrow(env, b.Head.Name, c.Prefixes, c.Withheld["/"], c.FullReaders)
 	}
+	warnLost(env, "the backup", c.Lost)
 	if c.Lacking > 0 {
 		env.Warn("the backup lacks the newest version of %s, which had not arrived at %s", api.Counted(c.Lacking, "path"), b.Head.Name)
 	}

@@ -7,7 +7,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"filippo.io/age"
 
@@ -98,9 +100,9 @@ func markedEmpty(encrypted io.Reader) bool {
 	return mark.found
 }
 
-// keepEarlier gives a second name to the backup that a damaged one is about to replace: it may have the only copy of what is
+// keepBeforeDamage gives a second name to the backup that a damaged one is about to replace: it may have the only copy of what is
 // damaged. A file of that name stays, or the second incomplete backup would undo this.
-func keepEarlier(env *cli.Env, name string) {
+func keepBeforeDamage(env *cli.Env, name string) {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
 		return
 	}
@@ -110,4 +112,46 @@ func keepEarlier(env *cli.Env, name string) {
 		return
 	}
 	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)
+}
+
+// keepBeforeLoss gives a second name to the backup that is about to be replaced by one without some lost versions. The name comes from
+// the newest of them, so each loss keeps one file.
+func keepBeforeLoss(env *cli.Env, name string, last *apiv1.BackupResponse) error {
+	if !hasContent(name) || recordsLoss(name, last) {
+		return nil
+	}
+	earlier, err := filepath.EvalSymlinks(name)
+	if err != nil {
+		return api.Errorf("file", "read %s: %w", name, ioerr.Reason(err))
+	}
+	kept := earlier + ".before-loss-" + time.UnixMilli(last.GetLostWrittenMs()).UTC().Format("20060102T150405Z")
+	if hasContent(kept) {
+		return nil
+	}
+	err = os.Link(earlier, kept)
+	if err != nil { // some file systems have no hard links
+		err = os.Rename(earlier, kept)
+	}
+	if err != nil {
+		return api.Errorf("file", "keep the earlier backup as %s: %w", kept, ioerr.Reason(err)).
+			WithHint("it may have values that are lost, so it is unchanged; back up to another file")
+	}
+	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)
+	return nil
+}
+
+// recordsLoss reports whether a backup is known to lack the same lost versions as a new one. An encrypted one does not tell.
+func recordsLoss(name string, last *apiv1.BackupResponse) bool {
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close() //nolint:errcheck // read only
+	b, err := backup.Open(file)
+	if err != nil {
+		return false
+	}
+	defer b.Close()
+	c := b.Head.Coverage
+	return c != nil && c.Lost >= last.GetLostPaths() && c.LostWritten >= last.GetLostWrittenMs()
 }

@@ -339,6 +339,9 @@ func judgeExport(env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps) error {
 	if e := api.ErrorOf(api.NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated())); e != nil {
 		return e.WithHint("%s\n--partial exports what is here", e.Hint)
 	}
+	if r.GetCheck() == apiv1.Check_CHECK_ALL {
+		warnLost(env, "the export", gaps.GetLost())
+	}
 	if hidden := api.HiddenError(prefix, gaps); hidden != nil && r.GetCheck() == apiv1.Check_CHECK_ALL {
 		env.Warn("the export may be incomplete: %v", hidden)
 		env.Hint("do not import it with --delete; --partial ends this warning")
@@ -347,6 +350,15 @@ func judgeExport(env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps) error {
 		}
 	}
 	return nil
+}
+
+// warnLost warns if an export or a backup does without versions that were given up.
+func warnLost(env *cli.Env, what string, paths int64) {
+	if paths == 0 {
+		return
+	}
+	env.Warn("%s lacks the newest version of %s: no host has sent it, and its author is retired", what, api.Counted(paths, "path"))
+	env.Hint(`see "No host has a value" in /usr/share/doc/syncagent/docs/recovery.md`)
 }
 
 var errHadValue = errors.New("the prefix had a value")

@@ -32,6 +32,9 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 	if err := checkCovered(head, prefix); err != nil && !o.partial {
 		return nil, err
 	}
+	if c := head.Head.Coverage; c != nil && !o.partial {
+		warnLost(env, "the backup", c.Lost)
+	}
 	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
 		b, err := openBackup(env, o.backup, o.identity)
 		if err != nil {
