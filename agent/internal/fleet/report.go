@@ -21,14 +21,21 @@ const (
 
 // Report returns the encoded HostReport of this agent, without the texts that the asking member may not see.
 func (o Responder) Report(asker record.PublicKey) []byte {
-	p := o.Store.Policy()
-	r := narrowed(o.report(), func(prefix string) bool { return p.MayReadPath(asker, prefix) })
-	r.Waiting, r.AskerStopped = o.Peers.Waiting(), p.Stopped(asker)
-	b, err := proto.Marshal(r)
+	b, err := proto.Marshal(o.reportFor(asker))
 	if err != nil { // only for text that is not UTF-8
 		return nil
 	}
 	return b
+}
+
+func (o Responder) reportFor(asker record.PublicKey) *apiv1.HostReport {
+	p := o.Store.Policy()
+	mayRead := func(prefix string) bool { return p.MayReadPath(asker, prefix) }
+	r := narrowed(o.report(), mayRead)
+	r.Waiting, r.AskerStopped = o.Peers.Waiting(), p.Stopped(asker)
+	mirrors, _ := o.Mirrors.Status()
+	r.FilesBehind, r.CommandsBehind = mirrorsBehind(mirrors, mayRead)
+	return r
 }
 
 // report describes this agent in full.

@@ -32,6 +32,11 @@ const (
 
 // Wait answers when a write has arrived elsewhere, or after a time.
 func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
+	ctx, cancel := q.values.UntilStop(ctx)
+	defer cancel()
+	if r.Msg.GetCatchUp() != "" {
+		return respond(q.catchUp(ctx, r.Msg))
+	}
 	paths, stage, timeout, err := waitOf(r.Msg)
 	if err != nil {
 		return nil, err
@@ -46,8 +51,9 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := q.values.UntilStop(ctx)
-	defer cancel()
+	if r.Msg.GetUnchanged() {
+		return respond(q.waitUnchanged(ctx, r.Msg, placed, stage, timeout))
+	}
 	began := time.Now()
 	forAll := r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 && !r.Msg.GetConnected()
 	othersUnknown := forAll && !q.awaitMembers(ctx, timeout)
@@ -95,6 +101,33 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 			Hint: "the others get the write when this host reaches one of them; `syncagent doctor` tries the addresses under bootstrap"}
 	}
 	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
+}
+
+func respond(r *apiv1.WaitResponse, err error) (*connect.Response[apiv1.WaitResponse], error) {
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(r), nil
+}
+
+// membersFor returns the hosts that a request may wait for, whatever they may read: this agent first, the others by name.
+func (q *Querier) membersFor(r *apiv1.WaitRequest) ([]*hostProgress, error) {
+	rights := q.values.Store.Policy()
+	hosts := []*hostProgress{{key: q.own.Self, name: q.ownName()}}
+	for _, peer := range q.own.Peers.Peers() {
+		key, err := record.ParsePublicKey(peer.GetPeerId())
+		if err == nil && rights.Member(key) {
+			hosts = append(hosts, &hostProgress{key: key, name: PeerName(peer)})
+		}
+	}
+	slices.SortStableFunc(hosts[1:], func(a, b *hostProgress) int { return cmp.Compare(a.name, b.name) })
+	switch {
+	case len(r.GetHosts()) > 0:
+		return choose(hosts, r.GetHosts(), rights)
+	case r.GetConnected():
+		return q.connected(hosts), nil
+	}
+	return q.withoutStopped(hosts), nil
 }
 
 // awaitMembers reports whether this host knows who is in its network, at the latest after a time. A new host of a fleet learns that
@@ -265,6 +298,8 @@ type goal struct {
 	of    []*hostProgress
 	named bool // each of the hosts must reach it
 
+	idleIsEnough bool // it is reached even if no host has a mirror
+
 	copies int // so many hosts must reach it for each of placed
 	placed []progress.PathVersion
 }
@@ -326,7 +361,7 @@ func (g *goal) reached() bool {
 	case g.named:
 		return len(reached) == len(g.of)
 	}
-	return len(reached) > 0 && len(reached)+idle == len(g.of)
+	return (len(reached) > 0 || g.idleIsEnough) && len(reached)+idle == len(g.of)
 }
 
 // final reports whether waiting cannot change the answer any more.

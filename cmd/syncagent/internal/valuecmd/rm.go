@@ -150,15 +150,13 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 	}
 	var paths writer.Spool // those that the user confirms: a path that is added in the meantime stays
 	defer paths.Close()
-	bar := env.NewProgress("listing", "paths")
-	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
-	judge := func(gaps *apiv1.Gaps) error { return writer.CannotDelete(prefix, gaps) }
-	_, err = env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
-		bar.Step()
-		paths.Add(e.GetPath())
-		return nil
-	})
-	bar.End()
+	err = listTree(ctx, env, prefix, &paths)
+	if err == nil && paths.Count == 0 && o.force && !o.dryRun && w.Waits() { // other hosts may have values that this one has not heard of
+		if err := w.CatchUp(ctx, prefix); err != nil {
+			return err
+		}
+		err = listTree(ctx, env, prefix, &paths)
+	}
 	if err == nil && !o.dryRun { // an earlier run may have deleted some
 		err = w.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(*apiv1.Entry) bool { return true })
 	}
@@ -180,6 +178,20 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 		return err
 	}
 	return removeAll(ctx, env, w, &paths)
+}
+
+// listTree adds the paths at and below a prefix to a spool. It fails unless this host knows all of them.
+func listTree(ctx context.Context, env *cli.Env, prefix string, paths *writer.Spool) error {
+	bar := env.NewProgress("listing", "paths")
+	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
+	judge := func(gaps *apiv1.Gaps) error { return writer.CannotDelete(prefix, gaps) }
+	_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+		bar.Step()
+		paths.Add(e.GetPath())
+		return nil
+	})
+	bar.End()
+	return err
 }
 
 const (

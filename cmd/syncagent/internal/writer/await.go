@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -17,25 +18,40 @@ import (
 // An agent is asked about one part of the paths at a time. The result must not depend on how they are cut: a host need not read or
 // mirror a path of every part, as long as it does so in one.
 
-// errOneWriteOnly says that the agent is of a release that waits for one write at a time.
-var errOneWriteOnly = errors.New("the agent cannot wait for several writes")
+var (
+	errOlderAgent = errors.New("the agent is older than the request")
+	errNoDoubt    = errors.New("no host lacks anything") // ends checkUnchanged early
+)
 
 // Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
 func (w *Writer) Await(ctx context.Context) error {
 	w.printWarnings()
-	defer w.expected.lines.Close()
+	defer w.own.lines.Close()
+	defer w.unchanged.lines.Close()
 	if err := w.warnIfDenied(ctx); err != nil {
 		return err
 	}
 	a := awaiting{Writer: w, deadline: time.Now().Add(cmp.Or(w.env.Timeout, waitTime)), reached: map[string]bool{}}
-	a.several = w.expected.parts() > 1
+	if w.own.lines.Count == 0 {
+		return a.awaitAll(ctx, &w.unchanged)
+	}
+	if err := a.awaitAll(ctx, &w.own); err != nil {
+		return err
+	}
+	return a.checkUnchanged(ctx)
+}
+
+// awaitAll waits until the hosts have confirmed every version.
+func (a *awaiting) awaitAll(ctx context.Context, e *expected) error {
+	a.found = e.found()
+	a.several = e.parts() > 1
 	n := 0
-	err := w.expected.eachPart(func(part []pathVersion) error {
+	err := e.eachPart(func(part []pathVersion) error {
 		n++
-		if parts := w.expected.parts(); parts > 1 {
+		if parts := e.parts(); parts > 1 {
 			a.what = fmt.Sprintf("write %d of %d: ", n, parts)
 		}
-		return a.awaitPart(ctx, part, w.wait.GetHosts())
+		return a.awaitPart(ctx, part, a.wait.GetHosts())
 	})
 	if err != nil || a.excused == nil || a.enoughReached() {
 		return err
@@ -43,10 +59,57 @@ func (w *Writer) Await(ctx context.Context) error {
 	return a.excused()
 }
 
+// checkUnchanged fails if a host that --wait requires answers, and lacks or has refused a version that the command has found in place.
+func (a *awaiting) checkUnchanged(ctx context.Context) error {
+	a.found = true
+	var inDoubt []string
+	err := a.unchanged.eachPart(func(part []pathVersion) error {
+		question := a.question(part, a.wait.GetHosts())
+		question.Unchanged = true
+		question.InDoubt = inDoubt
+		r, err := a.ask(ctx, question)
+		switch {
+		case err != nil:
+			return err
+		case !r.GetDone():
+			return a.waitFailure(ctx, r, "values that this run left unchanged are ")
+		case len(r.GetInDoubt()) == 0:
+			return errNoDoubt
+		}
+		inDoubt = r.GetInDoubt()
+		return nil
+	})
+	switch {
+	case errors.Is(err, errOlderAgent):
+		a.env.Warn("--wait covers only what this run has written: the agent is too old to check unchanged values")
+	case !errors.Is(err, errNoDoubt):
+		return err
+	}
+	return nil
+}
+
+// CatchUp returns when the agent knows all that the hosts of --wait have below a prefix. Only then does an empty list hold for them, too.
+func (w *Writer) CatchUp(ctx context.Context, prefix string) error {
+	question := proto.CloneOf(w.wait)
+	question.CatchUp = prefix
+	r, err := w.askWait(ctx, question, cmp.Or(w.env.Timeout, waitTime))
+	switch {
+	case errors.Is(err, errOlderAgent):
+		w.env.Warn("other hosts may have values below %s: the agent is too old to ask them", prefix)
+		return nil
+	case err != nil || r.GetDone():
+		return err
+	}
+	silent := cmp.Or(strings.Join(r.GetLacking(), ", "), "enough hosts")
+	return api.Errorf(api.CodeReplicas, "this host has nothing at or below %s, but that is not confirmed by %s", prefix, silent).
+		WithHint("repeat the command when they are connected; `syncagent hosts --connections` shows the connections")
+}
+
 // awaiting is the state of one Await.
 type awaiting struct {
 	*Writer
 	deadline time.Time
+	found    bool            // the current part has versions of any writes
 	several  bool            // there is more than one part
 	what     string          // names the current part in an error
 	reached  map[string]bool // the IDs of the hosts that have brought some path to the stage
@@ -64,7 +127,7 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 	question := a.question(part, hosts)
 	r, err := a.ask(ctx, question)
 	switch {
-	case errors.Is(err, errOneWriteOnly):
+	case errors.Is(err, errOlderAgent): // it waits for one write at a time
 		a.several = true
 		return a.awaitEachPath(ctx, part, hosts)
 	case err != nil && !a.several:
@@ -121,7 +184,7 @@ func (a *awaiting) question(part []pathVersion, hosts []string) *apiv1.WaitReque
 		question.Versions = append(question.Versions, p.version)
 	}
 	switch {
-	case !a.expected.found:
+	case !a.found:
 		question.Version, question.Versions = part[0].write(), nil
 	case len(part) == 1:
 		question.Version, question.Versions = part[0].version, nil

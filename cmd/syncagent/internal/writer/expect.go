@@ -9,14 +9,16 @@ import (
 )
 
 // --wait is for the state that the user asked for, whoever has written it. A command that is repeated writes nothing, and must still
-// fail for as long as hosts lack that state.
+// fail for as long as hosts lack that state. A command that has written is judged by its own writes first.
 
-// expected is the versions that --wait is for.
+// expected is versions that --wait is for: either the writes of this command, or versions that were there already.
 type expected struct {
 	lines  Spool           // "VERSION PATH"; the paths of one write follow each other
 	writes map[string]bool // the versions of this command's writes, without an index
-	found  bool            // some lines are of versions that were there already
 }
+
+// found reports whether the versions were there already.
+func (e *expected) found() bool { return len(e.writes) == 0 }
 
 // pathVersion is a line of expected.
 type pathVersion struct{ path, version string }
@@ -37,20 +39,20 @@ func (e *expected) addWrite(version string, ops []*apiv1.Op) {
 
 // parts returns how often eachPart calls its function.
 func (e *expected) parts() int {
-	if e.found {
+	if e.found() {
 		return (e.lines.Count + maxBatchPaths - 1) / maxBatchPaths
 	}
 	return len(e.writes)
 }
 
-// eachPart calls fn for each write of this command. If other versions are expected too, it cuts all of them into parts of that size.
+// eachPart calls fn for each write of this command. Versions that were found are cut into parts of that size.
 func (e *expected) eachPart(fn func([]pathVersion) error) error {
 	var part []pathVersion
 	err := e.lines.Each(func(line string) error {
 		var next pathVersion
 		next.version, next.path, _ = strings.Cut(line, " ")
-		full := e.found && len(part) == maxBatchPaths
-		otherWrite := !e.found && len(part) > 0 && part[0].write() != next.write()
+		full := e.found() && len(part) == maxBatchPaths
+		otherWrite := !e.found() && len(part) > 0 && part[0].write() != next.write()
 		if full || otherWrite {
 			if err := fn(part); err != nil {
 				return err
@@ -71,9 +73,8 @@ func (w *Writer) Waits() bool { return w.wait != nil && !w.DryRun }
 
 // Expect makes Await wait for a version that the command need not write, because the path has it already.
 func (w *Writer) Expect(path, version string) {
-	if w.Waits() && !w.expected.writes[pathVersion{path, version}.write()] {
-		w.expected.lines.Add(version + " " + path)
-		w.expected.found = true
+	if w.Waits() && !w.own.writes[pathVersion{path, version}.write()] {
+		w.unchanged.lines.Add(version + " " + path)
 	}
 }
 

@@ -109,13 +109,18 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 	if timeout > 0 {
 		question.Timeout = durationpb.New(timeout)
 	}
-	r, err := cli.AskWithin(ctx, cmp.Or(timeout, maxWait)+cli.WaitSlack, w.agent.KV.Wait, question)
+	limit := cmp.Or(timeout, maxWait) + cli.WaitSlack
+	if question.GetUnchanged() {
+		limit += waitTime // the agent first finds the hosts to wait for
+	}
+	r, err := cli.AskWithin(ctx, limit, w.agent.KV.Wait, question)
 	if e := api.ErrorOf(err); e != nil {
 		if ctx.Err() != nil {
 			return nil, err // interrupted
 		}
-		if e.Code == api.CodeBadRequest && len(question.GetVersions()) > 0 {
-			return nil, errOneWriteOnly
+		hasNewFields := len(question.GetVersions()) > 0 || question.GetUnchanged() || question.GetCatchUp() != ""
+		if e.Code == api.CodeBadRequest && hasNewFields && timeout <= maxWait {
+			return nil, errOlderAgent
 		}
 		return nil, api.Errorf("replicas", "stored on this agent, but the state of the others is unknown: %w", e).WithHint("%s", e.Hint)
 	}

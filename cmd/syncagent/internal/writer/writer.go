@@ -56,10 +56,11 @@ type Writer struct {
 	bytes, slotBytes int         // of ops
 	expiries         Expiries    // of ops
 
-	wait     *apiv1.WaitRequest // nil without --wait
-	expected expected
-	warnings warnings
-	planned  Spool // the paths that a dry run would write
+	wait      *apiv1.WaitRequest // nil without --wait
+	own       expected           // the writes of this command
+	unchanged expected           // see Expect
+	warnings  warnings
+	planned   Spool // the paths that a dry run would write
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
@@ -204,7 +205,7 @@ func (w *Writer) flush(ctx context.Context, last bool) error {
 func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 	w.Written += len(ops)
 	if w.wait != nil {
-		w.expected.addWrite(r.GetVersion(), ops)
+		w.own.addWrite(r.GetVersion(), ops)
 	}
 	w.warnings.add(r, ops)
 	if w.OnWrite != nil {

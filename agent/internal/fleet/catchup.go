@@ -1,0 +1,122 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/internal/progress"
+	"syncagent/p2p"
+)
+
+// hearer is Peers that know when this agent had all blocks of a member; see p2p.Node for the methods.
+type hearer interface {
+	Hear(member record.PublicKey)
+	Heard() map[record.PublicKey]time.Time
+}
+
+var _ hearer = (*p2p.Node)(nil)
+
+// catchUp is Wait for a caller that has found nothing below a prefix, and so has no version to ask about.
+func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.WaitResponse, error) {
+	prefix, err := record.CleanPrefix(r.GetCatchUp())
+	if err != nil {
+		return nil, err
+	}
+	if r.GetPath() != "" || len(r.GetPaths()) > 0 {
+		return nil, kv.BadRequest("want paths or catch_up, not both")
+	}
+	timeout, err := timeoutOf(r.GetTimeout(), defaultWait)
+	if err != nil {
+		return nil, err
+	}
+	c, rights := access.CallerOf(ctx), q.values.Store.Policy()
+	if rights == nil || !readsBelow(rights, prefix, func(path string) bool { return c.MayRead(rights, path) || c.MayWrite(rights, path) }) {
+		return nil, c.Denied("wait for " + prefix)
+	}
+	hosts, err := q.membersFor(r)
+	if err != nil {
+		return nil, err
+	}
+	hosts = slices.DeleteFunc(hosts, func(h *hostProgress) bool {
+		return h.key != q.own.Self && !readsBelow(rights, prefix, func(path string) bool { return rights.MayReadPath(h.key, path) })
+	})
+	needed := len(hosts)
+	if r.GetAgents() > 0 {
+		needed = int(r.GetAgents())
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	out := &apiv1.WaitResponse{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() {
+			heard := h.key == q.own.Self || q.hear(ctx, h.key)
+			mu.Lock()
+			defer mu.Unlock()
+			if heard {
+				out.Stored = append(out.Stored, h.name)
+			} else {
+				out.Lacking = append(out.Lacking, h.name)
+			}
+			if len(out.Stored) >= needed {
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+	slices.Sort(out.Lacking)
+	out.Done = len(out.Stored) >= needed
+	return out, nil
+}
+
+// readsBelow reports whether somebody has a right to a prefix, or to a part of it.
+func readsBelow(rights *acl.Policy, prefix string, may func(path string) bool) bool {
+	for ruled := range rights.Prefixes() {
+		if record.Covers(prefix, ruled) && !record.Reserved(ruled) && may(ruled) {
+			return true
+		}
+	}
+	return may(prefix)
+}
+
+// hear waits until this agent has the blocks that a member has now. It returns false if ctx ends first.
+func (q *Querier) hear(ctx context.Context, member record.PublicKey) bool {
+	release := q.own.Holders.Dial(member)
+	defer release()
+	asked := q.own.Now()
+	for began := time.Now(); ; {
+		if line, ok := q.own.Peers.(hearer); ok {
+			line.Hear(member)
+			if !line.Heard()[member].Before(asked) {
+				return true
+			}
+		}
+		if q.seemsLevel(ctx, member) {
+			return true
+		}
+		if !pause.For(ctx, progress.NextLook(time.Since(began), 0)) {
+			return false
+		}
+	}
+}
+
+// seemsLevel reports whether a member answers, and shows no sign of blocks that this agent lacks. No more can be known of one that is
+// reached through others, or that runs an early release.
+func (q *Querier) seemsLevel(ctx context.Context, member record.PublicKey) bool {
+	r, err := q.own.askReport(ctx, member)
+	if err != nil && !errors.Is(err, p2p.ErrNoReport) {
+		return false
+	}
+	peer := q.own.peer(member)
+	return !peer.GetConnected() || peer.GetEqual() && r.GetBlocks() <= q.own.Store.Stats().Blocks
+}

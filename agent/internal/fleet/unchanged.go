@@ -1,0 +1,223 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
+	"syncagent/p2p"
+)
+
+// An import that changes one value may leave a million as they are, and a host may still refuse one of those. Asking every host about
+// each would take minutes. So a host first sends its report, and is asked only about the versions that the report leaves in doubt.
+
+// States of an apiv1.Mirror.
+const (
+	mirrorOK   = "ok"
+	mirrorGone = "gone"
+)
+
+// doubt says which versions a host may lack. The zero value stands for none.
+type doubt struct {
+	store bool        // its store may lack any
+	files []fileDoubt // its mirrors may not have brought these to the stage
+	splay time.Duration
+}
+
+// fileDoubt is about the versions below a prefix that were written after some time.
+type fileDoubt struct {
+	prefix string
+	after  time.Time
+}
+
+func (d doubt) inFiles(p progress.PathVersion) bool {
+	return slices.ContainsFunc(d.files, func(f fileDoubt) bool {
+		return record.Covers(f.prefix, p.Path) && p.Version.HLC.Time().After(f.after)
+	})
+}
+
+// mirrorsBehind returns files_behind and commands_behind of a HostReport.
+func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (files, commands []string) {
+	for _, m := range mirrors {
+		prefix := prefixOrRoot(m.GetPrefix())
+		if m.GetMode() == api.ModeTemplate || !mayRead(prefix) { // a template in the store may lie outside the prefix
+			prefix = "/"
+		}
+		switch {
+		case m.GetState() == mirrorGone, m.GetState() == MirrorPaused: // its alarm says since when
+		case m.GetState() != mirrorOK, m.GetPending() > 0, m.GetWaits() != "", m.GetUnchecked() != "":
+			files = append(files, prefix)
+		case m.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED:
+			commands = append(commands, prefix)
+		}
+	}
+	return files, commands
+}
+
+// fileDoubts returns what the mirrors of a host may not have brought to a stage.
+func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
+	if stage == progress.StageStored {
+		return nil
+	}
+	prefixes := r.GetFilesBehind()
+	if stage == progress.StageTriggered {
+		prefixes = slices.Concat(prefixes, r.GetCommandsBehind())
+	}
+	for _, prefix := range prefixes {
+		all = append(all, fileDoubt{prefix: prefixOrRoot(prefix)})
+	}
+	for _, a := range r.GetAlarms() { // earlier releases send nothing else
+		switch a.GetCode() {
+		case alarmcode.MirrorGone, alarmcode.MirrorPaused, alarmcode.MirrorStalled: // it keeps the files that it had
+			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix()), after: a.GetSince().AsTime()})
+		case alarmcode.MirrorIncomplete, alarmcode.MirrorHeld, alarmcode.MirrorHalted, alarmcode.MirrorFailing, alarmcode.TriggerFailed:
+			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix())})
+		}
+	}
+	return all
+}
+
+// prefixOrRoot returns "/" for a prefix that was withheld, or is invalid.
+func prefixOrRoot(text string) string {
+	prefix, err := record.CleanPrefix(text)
+	if err != nil {
+		return "/"
+	}
+	return prefix
+}
+
+// doubtOf asks a host for its report. One that does not answer is in no doubt: it is not waited for.
+func (q *Querier) doubtOf(ctx context.Context, host record.PublicKey, own *apiv1.HostReport, stage progress.Stage) doubt {
+	if host == q.own.Self {
+		return doubt{files: fileDoubts(own, stage), splay: splayOf(own)}
+	}
+	r, err := q.own.askReport(ctx, host)
+	if errors.Is(err, p2p.ErrNoReport) {
+		return doubt{files: []fileDoubt{{prefix: "/"}}}
+	}
+	if err != nil {
+		return doubt{}
+	}
+	sameBlocks := r.GetBlocks() == own.GetBlocks() || q.own.peer(host).GetEqual()
+	complete := sameBlocks && r.GetMissingEntries() == 0 && r.GetPolicySerial() == own.GetPolicySerial()
+	return doubt{store: !complete, files: fileDoubts(r, stage), splay: splayOf(r)}
+}
+
+func splayOf(r *apiv1.HostReport) time.Duration {
+	return time.Duration(min(r.GetSplayMs(), maxWait.Milliseconds())) * time.Millisecond
+}
+
+// lackedBy asks a host once which of the versions in doubt it has not brought to a stage.
+func (q *Querier) lackedBy(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, d doubt, stage progress.Stage) (lacked []progress.PathVersion) {
+	rights := q.values.Store.Policy()
+	asked := &hostProgress{key: host}
+	for _, p := range placed {
+		if (d.store || d.inFiles(p)) && rights.MayReadPath(host, p.Path) {
+			asked.placed = append(asked.placed, p)
+		}
+	}
+	answer, _ := q.ask(ctx, asked, progress.StageNone) // only what it answers counts against it
+	for i, r := range answer.Of {
+		p := asked.placed[i]
+		if r.Stage < progress.StageStored || r.Stage < stage && !r.Unmirrored && d.inFiles(p) {
+			lacked = append(lacked, p)
+		}
+	}
+	return lacked
+}
+
+// lag is what the hosts of a request lack.
+type lag struct {
+	hosts   []*hostProgress // each with the versions that it lacks
+	inDoubt []string        // see WaitResponse
+	splay   time.Duration   // the longest of hosts
+}
+
+// findLag asks all hosts at the same time.
+func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []progress.PathVersion, stage progress.Stage) (l lag) {
+	own := q.own.reportFor(q.own.Self)
+	doubts := make([]doubt, len(hosts))
+	forReport, cancelReport := context.WithTimeout(ctx, splayAsked)
+	defer cancelReport()
+	ctx, cancel := context.WithTimeout(ctx, defaultWait)
+	defer cancel()
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		all.Go(func() {
+			doubts[i] = q.doubtOf(forReport, h.key, own, stage)
+			h.placed = q.lackedBy(ctx, h.key, placed, doubts[i], stage)
+		})
+	}
+	all.Wait()
+	for i, h := range hosts {
+		if doubts[i].store || len(doubts[i].files) > 0 {
+			l.inDoubt = append(l.inDoubt, h.key.String())
+		}
+		if len(h.placed) > 0 {
+			l.hosts = append(l.hosts, h)
+			l.splay = max(l.splay, doubts[i].splay)
+		}
+	}
+	return l
+}
+
+// waitUnchanged is Wait for versions that the caller has found in place.
+func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, placed []progress.PathVersion, stage progress.Stage, timeout time.Duration) (*apiv1.WaitResponse, error) {
+	hosts, err := q.membersFor(r)
+	if err != nil {
+		return nil, err
+	}
+	if only := r.GetInDoubt(); len(only) > 0 {
+		hosts = slices.DeleteFunc(hosts, func(h *hostProgress) bool { return !slices.Contains(only, h.key.String()) })
+	}
+	l := q.findLag(ctx, hosts, placed, stage)
+	if len(l.hosts) == 0 {
+		return &apiv1.WaitResponse{Done: ctx.Err() == nil, InDoubt: l.inDoubt}, nil
+	}
+	caughtUp := goal{stage: stage, of: l.hosts, idleIsEnough: true}
+	elsewhere := q.copiesElsewhere(l, stage, int(r.GetAgents()))
+	done := func() bool { return caughtUp.reached() || elsewhere.reached() }
+	final := func() bool { return done() || caughtUp.final() && elsewhere.final() }
+	if r.GetTimeout() == nil && stage == progress.StageTriggered {
+		timeout = min(timeout+l.splay, maxWait)
+	}
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	followed := slices.Concat(l.hosts, elsewhere.of)
+	q.follow(waiting, followed, stage, final)
+	if !final() {
+		q.lastLook(ctx, followed)
+	}
+	out := caughtUp.answer(l.hosts, access.CallerOf(ctx), q.values.Store.Policy())
+	out.Done = done()
+	out.InDoubt = l.inDoubt
+	return out, nil
+}
+
+// copiesElsewhere returns the goal that a number of hosts have what some lack: a wait for that number does not require the others.
+// Without a number it is never reached.
+func (q *Querier) copiesElsewhere(l lag, stage progress.Stage, copies int) goal {
+	g := goal{stage: stage, copies: copies}
+	if copies == 0 {
+		return g
+	}
+	seen := map[progress.PathVersion]bool{}
+	for _, h := range l.hosts {
+		for _, p := range h.placed {
+			if !seen[p] {
+				seen[p] = true
+				g.placed = append(g.placed, p)
+			}
+		}
+	}
+	g.of = q.readersOf(g.placed)
+	return g
+}

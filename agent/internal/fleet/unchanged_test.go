@@ -1,0 +1,86 @@
+package fleet_test
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/bubble"
+	"syncagent/internal/progress"
+	"syncagent/p2p"
+)
+
+// reporting is a network whose members all send one report, and have all versions at one stage.
+type reporting struct {
+	fake.SampleNetwork
+	report    []byte // nil: they do not answer
+	stage     progress.Stage
+	questions atomic.Int64
+}
+
+func (n *reporting) Report(context.Context, record.PublicKey) ([]byte, error) {
+	if n.report == nil {
+		return nil, p2p.ErrNotConnected
+	}
+	return n.report, nil
+}
+
+func (n *reporting) Follow(_ context.Context, _ record.PublicKey, of []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
+	n.questions.Add(1)
+	return progress.Progress{Of: slices.Repeat([]progress.Reached{{Stage: n.stage}}, len(of))}, nil
+}
+
+func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
+	const stored, mirrored, triggered = progress.StageStored, progress.StageMirrored, progress.StageTriggered
+	version := record.Version{HLC: 1}
+	alarm := func(code string, afterWrite time.Duration) *apiv1.HostReport {
+		return &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: code, Since: timestamppb.New(version.HLC.Time().Add(afterWrite))}}}
+	}
+	for name, c := range map[string]struct {
+		report      *apiv1.HostReport
+		has, want   progress.Stage
+		copies      int32
+		asks, fails bool
+	}{
+		"silent":              {want: triggered},
+		"healthy":             {report: &apiv1.HostReport{}, want: triggered},
+		"lacks it":            {report: &apiv1.HostReport{MissingEntries: 1}, asks: true, fails: true},
+		"lacks another":       {report: &apiv1.HostReport{MissingEntries: 1}, has: stored, want: triggered, asks: true},
+		"lacks blocks":        {report: &apiv1.HostReport{Blocks: -1}, asks: true, fails: true},
+		"copy not required":   {report: &apiv1.HostReport{MissingEntries: 1}, copies: 1, asks: true},
+		"copy required":       {report: &apiv1.HostReport{MissingEntries: 1}, copies: 2, asks: true, fails: true},
+		"mirror behind":       {report: &apiv1.HostReport{FilesBehind: []string{"/p"}}, has: stored, want: mirrored, asks: true, fails: true},
+		"other mirror behind": {report: &apiv1.HostReport{FilesBehind: []string{"/q"}}, want: mirrored},
+		"command behind":      {report: &apiv1.HostReport{CommandsBehind: []string{"/p"}}, has: mirrored, want: triggered, asks: true, fails: true},
+		"earlier release":     {report: alarm(alarmcode.TriggerFailed, time.Hour), has: mirrored, want: triggered, asks: true, fails: true},
+		"stopped after":       {report: alarm(alarmcode.MirrorGone, time.Hour), has: stored, want: mirrored},
+		"stopped before":      {report: alarm(alarmcode.MirrorGone, -time.Hour), has: stored, want: mirrored, asks: true, fails: true},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			others := &reporting{stage: c.has}
+			h := newHost(t, others)
+			if c.report != nil {
+				differences, _ := proto.Marshal(c.report)
+				others.report = append(h.own.Report(h.own.Self), differences...) // later fields win
+			}
+			request := &apiv1.WaitRequest{Path: "/p/x", Version: version.String(), Stage: apiv1.Stage(c.want), Agents: c.copies, Unchanged: true}
+			r, err := h.Wait(asAgent(t), connect.NewRequest(request))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if asked := others.questions.Load() > 0; asked != c.asks || r.Msg.GetDone() == c.fails {
+				t.Errorf("%s: asked %t, %v", name, asked, r.Msg)
+			}
+		})
+	}
+}
