@@ -7,6 +7,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/optional"
 )
 
 // joinMembers is how many other members a token names. Each host that joins with it stays connected to all of them.
@@ -54,22 +55,15 @@ func (n *Node) MemberAddrs() (addrs []string) {
 	return addrs
 }
 
-// guestList is what a policy says about invited hosts. It is no part of record.Rights, which others implement, too.
-type guestList interface {
-	Invited(k record.PublicKey) bool
-	Stopped(k record.PublicKey) bool
-	Absent() []record.PublicKey // the last to go comes first
-}
-
-// noGuests is the guestList of a policy without invitations.
+// noGuests is the optional.GuestList of a policy without invitations.
 type noGuests struct{}
 
 func (noGuests) Invited(record.PublicKey) bool { return false }
 func (noGuests) Stopped(record.PublicKey) bool { return false }
 func (noGuests) Absent() []record.PublicKey    { return nil }
 
-func guestsOf(rights record.Rights) guestList {
-	if list, ok := rights.(guestList); ok {
+func guestsOf(rights record.Rights) optional.GuestList {
+	if list, ok := rights.(optional.GuestList); ok {
 		return list
 	}
 	return noGuests{}

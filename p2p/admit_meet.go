@@ -11,6 +11,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
@@ -95,7 +96,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
 func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 	rights := ad.replica.Rights()
-	policy, ok := rights.(interface{ InvitesPermanently() bool })
+	policy, ok := rights.(optional.Inviter)
 	mayHaveParts := ok && policy.InvitesPermanently()
 	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil

@@ -32,12 +32,6 @@ const (
 	restRefused = time.Minute            // the same for an earlier release, which sends no values through relays
 )
 
-// holderFinder is a Replica that knows whom else to ask. It is no part of Replica, which others implement, too.
-type holderFinder interface {
-	EntryHolders(connected func(record.PublicKey) bool) record.Holders
-	ChunkHolders(connected func(record.PublicKey) bool) record.Holders
-}
-
 // seeker gets either entries or chunks from members that are not connected, one member at a time. The goroutine of run owns it.
 type seeker struct {
 	holders     func(connected func(record.PublicKey) bool) record.Holders

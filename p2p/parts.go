@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/dial"
@@ -90,7 +91,7 @@ func assemble(o Options, me identity) (*Node, error) {
 // newSeekers returns the seekers for a replica that knows whom to ask. There are two, so that small values never wait behind
 // large ones.
 func (n *Node) newSeekers(r Replica) []*seeker {
-	finder, ok := r.(holderFinder)
+	finder, ok := r.(optional.HolderFinder)
 	if !ok {
 		return nil
 	}

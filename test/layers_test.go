@@ -75,6 +75,7 @@ var below = map[string][]string{
 	"internal":               {},
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
+	"internal/optional":      {"crdtstore/record"},
 	"internal/progress":      {"crdtstore/record"},
 	"acl":                    {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":                {},

@@ -43,6 +43,8 @@ type historian interface {
 	Content(i *crdtstore.Item) io.ReadCloser
 }
 
+var _ historian = (*crdtstore.Store)(nil)
+
 // Watch looks at each value once when it comes, and at the dates of the certificates every few seconds.
 type Watch struct {
 	store    Store

@@ -18,8 +18,8 @@ import (
 // strandedPatience is how long the guard of a policy change waits for hosts that are connecting, or fetching values.
 const strandedPatience = 2 * time.Second
 
-// withdrawnLister is a part of crdtstore.Snapshot that kv.Snapshot, which is public, cannot gain.
-type withdrawnLister interface {
+// WithdrawnLister is a part of crdtstore.Snapshot that kv.Snapshot, which is public, cannot gain.
+type WithdrawnLister interface {
 	StrandedOrWithdrawn(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
 }
 
@@ -29,7 +29,7 @@ func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Pol
 	unread = &apiv1.Stranded{}
 	g := o.newGuard(ctx, next)
 	list := snap.Stranded
-	wider, can := snap.(withdrawnLister)
+	wider, can := snap.(WithdrawnLister)
 	if can && ask && o.removesHider(ctx, next) {
 		list, g.hiderGoes = wider.StrandedOrWithdrawn, true
 	}

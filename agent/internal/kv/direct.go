@@ -125,7 +125,3 @@ type sharedSnapshot struct {
 
 func (s sharedSnapshot) Cursor() string { return s.cursor }
 func (sharedSnapshot) Close()           {}
-
-func (s sharedSnapshot) ChangedAfter(cursor string) ([]string, error) {
-	return changedAfter(s.Snapshot, cursor)
-}

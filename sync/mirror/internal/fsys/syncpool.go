@@ -43,6 +43,8 @@ type VolumeFile interface {
 // localFile is a file on a file system that syncfsCovers.
 type localFile struct{ *os.File }
 
+var _ VolumeFile = localFile{}
+
 func (f localFile) SyncVolume() error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
 
 // NewSyncPool returns an empty pool for up to so many files.
