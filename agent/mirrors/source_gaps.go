@@ -52,7 +52,7 @@ func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
 			return editError(err)
 		}
 		if later.GetNotReadable() > 0 {
-			return fmt.Errorf("%w: the path has a value that this host may not read, and that is newer than the file; touch the file to replace it", mirror.ErrRefused)
+			return fmt.Errorf("%w: the path has a value that this host may not read, and that counts as newer than the file; touch the file to replace it", mirror.ErrRefused)
 		}
 	}
 	return nil

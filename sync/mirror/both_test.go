@@ -183,6 +183,7 @@ func TestModel_ThreeDirectoriesBecomeEqualAndNoEditIsLost(t *testing.T) {
 			if run%2 == 1 {
 				b.opt.ConflictCopy = "h"
 			}
+			b.push() // files from before the first run are no edits
 		}
 		seen := map[string]string{} // value -> path
 		n := 0
@@ -361,6 +362,7 @@ func TestConflictCopyIsNoMoreExposed(t *testing.T) {
 	for _, c := range []struct{ local, stored, usual fs.FileMode }{{0o600, 0, 0}, {0o640, 0o604, 0}, {0o600, 0o600, 0o600}} {
 		b := pushBench(t, ModeBoth)
 		b.opt.ConflictCopy, b.opt.FileMode = "h", c.usual
+		b.push()
 		b.write("db.conf", "mine")
 		old, end := time.Now().Add(-time.Minute), time.Now().Add(time.Hour)
 		must(t, os.Chmod(b.path("db.conf"), c.local), os.Chtimes(b.path("db.conf"), old, old))

@@ -40,6 +40,9 @@ func (s *session) examine(i *plan.Item) error {
 		return nil
 	}
 	s.ledger.noteForced(i.Path, i.OnDisk.Forced)
+	if i.Unchanged() {
+		s.reportLostOwner(i.Path, i.Base.Kept)
+	}
 	return err
 }
 

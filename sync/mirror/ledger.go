@@ -59,6 +59,7 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 		if f.base.Forced.Valid && !slices.Contains(o.Failed, f.item.Path) {
 			l.noteForced(f.item.Path, f.base.Forced)
 		}
+		l.reportLostOwner(f.item.Path, f.base.Kept)
 	}
 	for _, g := range o.Gone {
 		l.todo.done(g.Path)

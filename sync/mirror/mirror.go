@@ -9,7 +9,9 @@
 //     before a trigger is notified.
 //   - Nothing outside the root is touched, and no symbolic link below it is followed. A privileged mirror halts at a link
 //     above it by which another user could lead it elsewhere; see package safepath.
-//   - Only files that the mirror wrote are ever removed; without a journal none are. If the root is gone or is a foreign
+//   - A file that was there keeps its owner, group and mode, unless the value or the options set them. At the first run in ModeBoth
+//     it is no edit: it is set aside if the source has another content, or a delete.
+//   - Otherwise only files that the mirror wrote are removed; without a journal none are. If the root is gone or is a foreign
 //     directory, the mirror halts, unless it pulls and has nothing to lose there. Too many removals at once are held.
 //   - All files of one write are in place before a trigger runs for them. A trigger runs for every change that lasts,
 //     also if the process is killed in between.
@@ -64,7 +66,8 @@
 //
 // settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
 // methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
-// interrupted, and recover_adopt.go takes over a directory whose journal is lost.
+// interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
+// which owner and mode a file keeps.
 //
 // # Parts
 //

@@ -36,8 +36,8 @@ type Options struct {
 	// File is, if not empty, the name of the only file in Dir that is mirrored. Then others may write into Dir, too, and other
 	// mirrors may have their root there, above or below. For ModePull and SwapFiles only.
 	File     string
-	FileMode fs.FileMode   // of files whose entry has none; 0 means 0644
-	Owner    string        // user name or number; empty: the process's own, or with File that of the file that is there
+	FileMode fs.FileMode   // of files whose entry has none; 0: that of the file that is taken over, or 0644
+	Owner    string        // user name or number; empty: that of the file that is there, or the process's own
 	Group    string        // the same for its group
 	Recheck  time.Duration // every so often everything is compared; 0 means 60 s
 	NoWatch  bool          // local changes are found by that comparison alone, without inotify
@@ -166,7 +166,6 @@ func (m *Mirror) state() statedir.State { return statedir.Of(m.disk, m.journalPa
 const DefaultMaxDelete = 0.5
 
 func withDefaults(o Options) Options {
-	o.FileMode = cmp.Or(o.FileMode, tree.FileMode)
 	o.Recheck = cmp.Or(max(o.Recheck, 0), time.Minute)
 	o.MaxDelete = cmp.Or(o.MaxDelete, DefaultMaxDelete)
 	o.Timeout = cmp.Or(max(o.Timeout, 0), trigger.DefaultTimeout)
@@ -186,6 +185,9 @@ func withDefaults(o Options) Options {
 	}
 	return o
 }
+
+// fileMode returns the mode of a new file whose value has none.
+func (o *Options) fileMode() fs.FileMode { return cmp.Or(o.FileMode, tree.FileMode) }
 
 // canHoldBack reports whether a change may have to wait, or may be refused.
 func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
@@ -220,7 +219,7 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 		if err != nil {
 			return pl.todo.fail(i.Path, err)
 		}
-		got.seen = f.Repeats && got.temp == ""
+		got.seen = (f.Repeats || i.WasThere()) && got.temp == ""
 		files = append(files, got)
 		return nil
 	})
@@ -278,12 +277,15 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 			return staged{}, err
 		}
 	}
+	next := pl.succeed(i)
+	i.Base.Kept = next.kept
+	i.Desired.Mode = next.kept.ModeFor(i.Desired)
 	temp := layout.TempBeside(at)
 	f, b, err := pl.dir.top.Stage(temp, i.Desired, r)
 	if err != nil {
 		return staged{}, err
 	}
-	err = pl.inherit(i, f)
+	b.Kept, err = pl.inherit(i, next, f, b)
 	if err == nil {
 		b.Forced, err = pl.dir.top.Forced(temp, i.Desired.Mode)
 	}
@@ -307,29 +309,6 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	}
 	pool.Sync(i.Path, f)
 	return staged{item: i, temp: temp, base: b}, nil
-}
-
-// inherit gives a staged file the extended attributes of the one that it replaces, and records those that are lost. In a mirror of
-// one file it also gives the owner and group, where the mirror has none.
-func (pl *placer) inherit(i plan.Item, staged fsys.File) error {
-	pl.todo.forgetLostAttributes(i.Path)
-	if info, err := pl.dir.files().Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
-		return nil //nolint:nilerr // there is none
-	}
-	if pl.o.File != "" {
-		if err := pl.dir.files().KeepOwner(i.Path, staged, i.Desired.Mode); err != nil {
-			return err
-		}
-	}
-	old, err := pl.dir.files().OpenFile(i.Path)
-	if err != nil {
-		return nil //nolint:nilerr // it is gone meanwhile, or not ours to read
-	}
-	defer old.Close() //nolint:errcheck // read only
-	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
-		pl.todo.noteLostAttributes(i.Path, strings.Join(lost, ", "))
-	}
-	return nil
 }
 
 // setModTime gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
@@ -373,8 +352,9 @@ func (pl *placer) writable(p plan.Plan) ([]plan.Item, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
 			return err
 		}
-		if pl.dir.hasLive() { // the name in the root becomes a link
-			if info, err := pl.dir.root.Dir.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
+		willSwap := pl.o.swaps() && !pl.j.MadeDir(layout.First(i.Path)) // a preview makes no first generation
+		if pl.dir.hasLive() || willSwap {                               // the name in the root becomes a link
+			if info, err := pl.dir.top.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
 				return tree.ErrDirInWay
 			}
 		}

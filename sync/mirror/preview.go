@@ -3,10 +3,12 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
 )
@@ -15,7 +17,7 @@ import (
 type Step struct {
 	Verb   Verb
 	Path   string // in the store
-	Reason string // of Hold, Keep and Skip
+	Reason string // why, or what changes besides the content
 }
 
 // Verb says what a Step is.
@@ -26,7 +28,7 @@ const (
 	Write Verb = "write" // a file is made, or one that the mirror wrote is brought up to date
 	// Replace: a file is written over one that the mirror did not write, which is kept elsewhere.
 	Replace Verb = "replace"
-	Remove  Verb = "remove" // a file that the mirror wrote goes
+	Remove  Verb = "remove" // a file goes; it is kept elsewhere if the mirror did not write it
 	Hold    Verb = "hold"   // it would be removed, but somebody has to agree
 	Keep    Verb = "keep"   // a local change stays
 	Skip    Verb = "skip"   // the path cannot be mirrored
@@ -48,17 +50,17 @@ func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 	if how == startsOver {
 		j = journal.Empty()
 	}
-	return m.preview(ctx, j, false, how == continues)
+	return m.preview(ctx, j, false, how)
 }
 
-// preview returns what a mirror with this journal would do; takeOver and renew are as in rootdir.Options.
-func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, renew bool) ([]Step, error) {
+// preview returns what a mirror with this journal would do; takeOver is as in rootdir.Options.
+func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool, next continuation) ([]Step, error) {
 	s := m.newSession(j, forPreview)
 	if _, err := s.list(ctx); err != nil {
 		return nil, err
 	}
 	how := m.rootOptions(j)
-	how.TakeOver, how.Renew, how.ReadOnly = takeOver, renew, true
+	how.TakeOver, how.Renew, how.ReadOnly = takeOver, next == continues, true
 	root, err := rootdir.Open(how)
 	if err != nil {
 		return nil, err
@@ -71,14 +73,13 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 		if err := s.generations.openLive(); err != nil {
 			return nil, err
 		}
-		if s.dir.root.HadMarker {
-			var found journal.Record // what the mirror would find, since it has lost its journal
-			if err := s.adoptFiles(&found); err != nil {
-				return nil, err
-			}
-			if err := errors.Join(j.Append(found), s.generations.openLive()); err != nil {
-				return nil, err
-			}
+		var found journal.Record
+		first := j.Summary().Header.ID == "" && next != startsOver
+		if err := s.adoptFiles(&found, first); err != nil {
+			return nil, err
+		}
+		if err := errors.Join(j.Append(found), s.generations.openLive()); err != nil {
+			return nil, err
 		}
 	}
 	if err := errors.Join(s.compareMounts(nil), s.scan()); err != nil {
@@ -91,10 +92,9 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 	return s.steps(ctx, p)
 }
 
-// steps returns the steps of a plan. A file that has the wanted content already is no step.
+// steps returns the steps of a plan. A file that has the wanted content, mode and owner already is no step.
 func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
-	complete := slices.DeleteFunc(slices.Clone(p.Write), func(i plan.Item) bool { return !i.OnDisk.AttrsOK })
-	same, err := s.fetcher.SameContent(ctx, complete)
+	same, err := s.fetcher.SameContent(ctx, p.Write)
 	if err != nil {
 		return nil, err
 	}
@@ -103,34 +103,42 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		return nil, err
 	}
 	var steps []Step
-	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.desired.Absolute(path), reason}) }
+	add := func(v Verb, path string, reasons ...string) {
+		steps = append(steps, Step{v, s.desired.Absolute(path), strings.Join(reasons, ", ")})
+	}
 	for _, i := range p.Removals() {
-		add(Remove, i.Path, "")
+		if i.WasThere() {
+			add(Remove, i.Path, "it was deleted in the store, and the file is kept aside")
+		} else {
+			add(Remove, i.Path)
+		}
 	}
 	able, err := s.placer.writable(p)
 	if err != nil {
 		return nil, err
 	}
 	for _, i := range able {
+		changes, stays := s.attrChanges(i, same[i.Path])
 		switch {
-		case same[i.Path]:
-		case (i.OnDisk.Kind == plan.Regular || i.OnDisk.Kind == plan.Other) && !isOwn(i):
-			add(Replace, i.Path, "")
+		case stays:
+		case !isOwn(i) && s.isTaken(i):
+			add(Replace, i.Path, changes...)
 		default:
-			add(Write, i.Path, "")
+			add(Write, i.Path, changes...)
 		}
 	}
 	for _, i := range slices.Concat(p.Push, p.Conflict) {
 		switch {
 		case agreed[i.Path] && !i.ModeChanged(s.o.PreserveMode):
 		case !i.HasDesired || i.HasBase && !i.RemoteChange() || s.o.Mode == ModePush || i.LocalWins():
-			add(Put, i.Path, "")
+			add(Put, i.Path, s.storedModeChange(i)...)
 		default:
-			add(Write, i.Path, "the edit in the store is the later one")
+			changes, _ := s.attrChanges(i, false)
+			add(Write, i.Path, slices.Insert(changes, 0, "the edit in the store is the later one")...)
 		}
 	}
 	for _, i := range p.Delete {
-		add(Delete, i.Path, "")
+		add(Delete, i.Path)
 	}
 	for _, i := range slices.Concat(p.Held, p.Emptied) {
 		add(Hold, i.Path, ErrHeld.Error())
@@ -148,4 +156,44 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return strings.Compare(a.Path, b.Path) })
 	return steps, nil
+}
+
+// isTaken reports whether a file or link has the name of an item. In a mirror that swaps, it may be in the root.
+func (s *session) isTaken(i plan.Item) bool {
+	info, err := s.dir.top.Lstat(i.Path)
+	return i.OnDisk.Kind == plan.Regular || i.OnDisk.Kind == plan.Other || err == nil && info.Mode().IsRegular()
+}
+
+// attrChanges describes what a write does to the mode and owner of the file that is there. Stays says that it changes nothing at all.
+func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, stays bool) {
+	next := s.succeed(i)
+	if !next.old.Valid {
+		return nil, false
+	}
+	if sameContent {
+		next.sameContent(i.Desired)
+		i.Base.Kept = next.kept
+		if s.dir.observe(&i) == nil && i.OnDisk.AttrsOK {
+			return nil, true
+		}
+		changes = append(changes, "same content")
+	}
+	old := next.old
+	if mode := next.kept.ModeFor(i.Desired); mode != old.Mode|old.Special {
+		changes = append(changes, fmt.Sprintf("mode %04o to %04o", old.Mode|old.Special, mode))
+	}
+	next.kept.Owned = next.kept.Owns(i.Desired)
+	if uid, gid := s.dir.files().NextOwner(layout.Parent(i.Path), next.kept); uid != old.UID || gid != old.GID {
+		changes = append(changes, fmt.Sprintf("owner %s to %s", ownerName(old.UID, old.GID), ownerName(uid, gid)))
+	}
+	return changes, false
+}
+
+// storedModeChange describes what a put does to the mode of a value that exists, and so to the files of other hosts.
+func (s *session) storedModeChange(i plan.Item) []string {
+	mode := i.NewMode(s.o.PreserveMode, s.o.fileMode())
+	if !i.HasDesired || mode == 0 || mode == i.Desired.SourceMode {
+		return nil
+	}
+	return []string{fmt.Sprintf("the value gets the mode %04o", mode)}
 }

@@ -142,6 +142,9 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	if pub.o.Mode == ModeBoth && !i.HasDesired { // the version that the file has had is no rival, however old the file looks
 		e.YieldsAfter = time.UnixMilli(max(i.OnDisk.ModTime.UnixMilli(), i.Base.Version.HLC.Milli(), 1))
 	}
+	if i.WasThere() && i.OnDisk.ModTime.Equal(i.Base.Found) { // it is no edit, however new it looks
+		e.YieldsAfter = time.UnixMilli(1)
+	}
 	e.large = i.OnDisk.Size > record.MaxInlineValue
 	most, refused := pub.tooLarge[i.Path]
 	stillTooLarge := refused && i.OnDisk.Size >= most.size
@@ -162,7 +165,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced
-	e.Mode, e.Expires = cmp.Or(i.NewMode(pub.o.PreserveMode, pub.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
+	e.Mode, e.Expires = cmp.Or(i.NewMode(pub.o.PreserveMode, pub.o.fileMode()), i.Desired.SourceMode), i.Desired.Expires
 	if original, ok := pub.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
@@ -172,7 +175,20 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	if soon := time.Now().Add(time.Second); !e.Expires.IsZero() && e.Expires.Before(soon) {
 		e.Expires = soon // the source refuses a time that has passed
 	}
+	if pub.o.Mode == ModeBoth {
+		e.base.Kept = pub.keptOf(i, e.Mode)
+	}
 	return e, true, nil
+}
+
+// keptOf returns what later versions keep of a file that is published with this mode.
+func (pub *publisher) keptOf(i plan.Item, mode uint16) plan.Kept {
+	i.Desired = pub.o.desiredOf(File{Mode: mode})
+	next := pub.succeed(i)
+	if i.WasThere() { // a later file may only wait for the secret of another host
+		next.sameContent(i.Desired)
+	}
+	return next.kept
 }
 
 // readFailed handles a file that could not be read as a whole.

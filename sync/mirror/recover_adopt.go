@@ -10,9 +10,11 @@ import (
 // A journal can be lost while the directory stays: the disk of data_dir was replaced, or the host was installed anew. The
 // marker in the directory shows that. Its files may then be of any age, and must not count as edits. The new journal names
 // them as adopted, with their hashes and without a version. The source decides about each path as soon as it knows all of them.
+//
+// The first run in ModeBoth adopts the files, too: what a package has just installed is newer than any value, and still no edit.
 
-// begin writes the first line of the journal.
-func (s *session) begin() error {
+// begin writes the first line of the journal. First says that the mirror has not started over.
+func (s *session) begin(first bool) error {
 	h, err := s.header()
 	if err != nil {
 		return err
@@ -21,17 +23,21 @@ func (s *session) begin() error {
 	if s.guarded && s.j.Summary().Fill == journal.Filled {
 		n.Fill = new(journal.FirstFill)
 	}
+	if err := s.adoptFiles(&n, first); err != nil {
+		return err
+	}
 	if s.dir.root.HadMarker {
-		if err := s.adoptFiles(&n); err != nil {
-			return err
-		}
 		s.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.o.Dir, "files", len(n.Base))
 	}
 	return s.j.Append(n)
 }
 
 // adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
-func (s *session) adoptFiles(n *journal.Record) error {
+func (s *session) adoptFiles(n *journal.Record, first bool) error {
+	lost := s.dir.root.HadMarker
+	if !lost && (!first || s.o.Mode != ModeBoth) {
+		return nil
+	}
 	if s.o.Mode == ModePush { // there, the directory decides
 		return nil
 	}
@@ -55,7 +61,7 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		return err
 	}
 	for path := range s.todo.marked() {
-		if !s.filter.Takes(path) {
+		if !s.filter.Takes(path) || !lost && s.leavesOut(path, false) {
 			continue
 		}
 		i := plan.Item{Path: path}
@@ -63,6 +69,9 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		if err == nil && i.OnDisk.Kind == plan.Regular {
 			var b plan.Base
 			b, err = s.dir.files().Sum(path, i.OnDisk.Fingerprint)
+			if !lost {
+				b.Found = i.OnDisk.ModTime
+			}
 			if err == nil {
 				n.Base = append(n.Base, journal.NewFile(path, "", b))
 			}

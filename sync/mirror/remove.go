@@ -17,6 +17,10 @@ func (pl *placer) removeFiles(remove, forget []plan.Item) error {
 	if len(remove)+len(forget) == 0 {
 		return nil
 	}
+	remove, err := pl.keeper.keepRemoved(remove)
+	if err != nil {
+		return err
+	}
 	var o journal.Outcome
 	var paths []string
 	gone := func(i plan.Item) {

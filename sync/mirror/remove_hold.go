@@ -12,6 +12,7 @@ import (
 // Why files stay that the source does not show.
 const (
 	whyLate      = "the store does not know of the version in this file: it stays until that has caught up"
+	whyUnsure    = "the file was there before the mirror, and waits until this host has learnt from another one whether the path has a value"
 	whyFound     = "it is not in the store any more, and since the mirror lost its journal nobody can tell whether it was edited here"
 	whyWithdrawn = "the policy no longer lets this host read it, and nobody deleted it"
 )
@@ -19,7 +20,11 @@ const (
 // noteAbsent records the files that stay though the source does not show them.
 func (s *session) noteAbsent(p *plan.Plan) {
 	for _, i := range p.SourceBehind {
-		s.todo.setFailing(i.Path, whyLate)
+		why := whyLate
+		if !i.Base.Found.IsZero() {
+			why = whyUnsure
+		}
+		s.todo.setFailing(i.Path, why)
 	}
 	for _, i := range p.NotDeleted {
 		s.todo.done(i.Path)

@@ -39,7 +39,7 @@ type savedFile struct {
 	item   string         // the path that replaces it: the same, or one below it
 	inRoot bool           // it was in the root, not in the live generation
 	was    fs.FileInfo    // before it was saved
-	by     record.Version // that is to replace it
+	by     record.Version // that is to replace it; zero: it is to be removed
 }
 
 // keep keeps the files of others that are about to be replaced. It returns the staged files that may replace them.
@@ -52,7 +52,7 @@ func (k *keeper) keep(files []staged) (rest []staged, err error) {
 			rest = append(rest, f)
 			continue
 		}
-		if general := k.todo.fail(f.item.Path, fmt.Errorf("the file that is there cannot be kept, move it away: %w", err)); general != nil {
+		if general := k.todo.fail(f.item.Path, notKept(err)); general != nil {
 			return nil, errors.Join(general, k.dir.discard(files))
 		}
 		k.o.Log.Warn("a file of others is not replaced", "dir", k.o.Dir, "path", f.item.Path, "error", err)
@@ -90,7 +90,35 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 	if err != nil || !fileOrLink || i.OnDisk.SameAsBase {
 		return nil //nolint:nilerr // what cannot be looked at cannot be replaced either
 	}
-	was, err := from.Lstat(i.Path)
+	return k.save(from, kept, savedFile{path: i.Path, item: f.item.Path, by: f.base.Version})
+}
+
+// keepRemoved keeps those of the files to be removed that were there before the mirror. It returns the items that may go.
+func (k *keeper) keepRemoved(items []plan.Item) (rest []plan.Item, err error) {
+	kept := tree.Of(nil)
+	defer kept.Close()
+	for _, i := range items {
+		var err error
+		if i.WasThere() && !k.saved[i.Path] {
+			err = k.save(k.dir.files(), kept, savedFile{path: i.Path, item: i.Path})
+		}
+		if err == nil {
+			rest = append(rest, i)
+		} else if general := k.todo.fail(i.Path, notKept(err)); general != nil {
+			return nil, general
+		}
+	}
+	return rest, kept.Sync()
+}
+
+func notKept(err error) error {
+	return fmt.Errorf("the file that is there cannot be kept, move it away: %w", err)
+}
+
+// save puts one file into the directory of this pass.
+func (k *keeper) save(from, kept *tree.Tree, f savedFile) (err error) {
+	f.inRoot = from == k.dir.top
+	f.was, err = from.Lstat(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it was removed just now
 	}
@@ -98,11 +126,11 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 		kept.Root, err = k.openDir()
 	}
 	if err == nil {
-		err = from.Save(i.Path, kept, i.Path)
+		err = from.Save(f.path, kept, f.path)
 	}
 	if err == nil {
-		k.files = append(k.files, savedFile{i.Path, f.item.Path, from == k.dir.top, was, f.base.Version})
-		k.saved[i.Path] = true
+		k.files = append(k.files, f)
+		k.saved[f.path] = true
 	}
 	return err
 }
@@ -132,13 +160,20 @@ func (k *keeper) conclude(complete bool) {
 	}
 	keptIn := k.state.Path(dir)
 	k.o.Log.Warn("files that the mirror did not write were replaced, the old ones are kept", "dir", k.o.Dir, "kept_in", keptIn,
-		"until", time.Now().Add(statedir.ReplacedFor).UTC().Format(time.DateOnly))
+		"files", len(files), "first", firstPath(files), "until", time.Now().Add(statedir.ReplacedFor).UTC().Format(time.DateOnly))
 	k.board.set(func(st *Status) { st.Replaced = keptIn })
+}
+
+func firstPath(files []savedFile) string {
+	if len(files) == 0 {
+		return ""
+	}
+	return files[0].path
 }
 
 // isReplaced reports whether the journal or the disk says that a saved file has left its path.
 func (k *keeper) isReplaced(f savedFile) bool {
-	if base, _ := k.j.Base(f.item); base.Version == f.by {
+	if base, _ := k.j.Base(f.item); base.Version == f.by && !f.by.IsZero() {
 		return true
 	}
 	from := k.dir.files()

@@ -147,7 +147,7 @@ func (s *session) noteRoot() error {
 
 // PreviewReset returns what the mirror would do after Reset. Errors: ErrHalted if it would stay halted; those of Preview.
 func (m *Mirror) PreviewReset(ctx context.Context) ([]Step, error) {
-	return m.preview(ctx, journal.Empty(), true, false)
+	return m.preview(ctx, journal.Empty(), true, startsOver)
 }
 
 // Reset has a halted mirror start anew with its directory as it is now, as the owner of nothing in it. Depending on the mode

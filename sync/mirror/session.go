@@ -71,13 +71,14 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if err != nil {
 		return nil, "", err
 	}
+	unused := j.Summary().Header.ID == "" // openRoot may start over
 	root, err := m.openRoot(j, s.owner.numbers())
 	if err != nil {
 		return nil, "", err
 	}
 	s.dir.attach(root, s.owner.numbers(), m.verified)
 	if j.Summary().Header.ID == "" {
-		err = s.begin()
+		err = s.begin(unused && !root.TakeOver)
 	} else {
 		err = s.noteRoot()
 	}
@@ -134,8 +135,8 @@ func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.o.d
 // desiredOf returns what is desired of a file that the source has.
 func (o *Options) desiredOf(f File) plan.Desired {
 	return plan.Desired{
-		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, o.FileMode), SourceMode: f.Mode, Expires: f.Expires,
-		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
+		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, o.fileMode()), SourceMode: f.Mode, Expires: f.Expires,
+		Unchosen: f.Mode == 0 && o.FileMode == 0, KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
 	}
 }
 

@@ -247,10 +247,15 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d files have lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
 			n, first, found.lostAttributes[first]))
 	}
+	if n := len(found.lostOwners); n > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(found.lostOwners)))
+		notes = append(notes, fmt.Sprintf("%d files do not keep their owner, first %s: %s; the settings owner and group choose one",
+			n, first, found.lostOwners[first]))
+	}
 	if len(found.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
-	if o := s.o; o.Group != "" && o.Group != o.Owner && o.FileMode&0o040 != 0 && len(s.desired.NoGroup) > 0 {
+	if o := s.o; o.Group != "" && o.Group != o.Owner && o.fileMode()&0o040 != 0 && len(s.desired.NoGroup) > 0 {
 		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because a stored mode wins over file_mode: "+
 			"always write them with mode 0640, or render them by a template that has file_mode",
 			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))

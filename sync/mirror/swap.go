@@ -83,6 +83,11 @@ func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool)
 	for _, i := range gone {
 		o.Gone = append(o.Gone, goneRecord(i))
 	}
+	if onTrial {
+		if err := g.saveTakenOver(files); err != nil {
+			return fmt.Errorf("save the files that were there for a rollback: %w", err)
+		}
+	}
 	dir, err := g.promote()
 	if err != nil {
 		return err
@@ -96,6 +101,23 @@ func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool)
 		n.Undo, n.Live = g.j.Undos(paths), checked // it is shown as a whole, or not at all
 	}
 	return g.show(n, files, o)
+}
+
+// saveTakenOver adds the files of others that links are about to replace to the live generation, so that a rollback shows them again.
+func (g *generations) saveTakenOver(files []staged) error {
+	for _, f := range files {
+		name := f.item.Path
+		if isOwn(f.item) || f.item.OnDisk.Kind != plan.Absent {
+			continue
+		}
+		if info, err := g.dir.top.Lstat(name); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if err := g.dir.top.Save(name, g.dir.files(), name); err != nil {
+			return err
+		}
+	}
+	return g.dir.files().Sync()
 }
 
 // remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.

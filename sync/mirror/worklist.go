@@ -27,7 +27,7 @@ type worklist struct {
 func newWorklist(prefix string) *worklist {
 	return &worklist{prefix: prefix, dirty: map[string]record.Version{}, findings: findings{
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{},
-		taken: map[string]string{}, loose: layout.Set{}, lostAttributes: map[string]string{},
+		taken: map[string]string{}, loose: layout.Set{}, lostAttributes: map[string]string{}, lostOwners: map[string]string{},
 	}}
 }
 
@@ -42,6 +42,7 @@ type findings struct {
 	loose          layout.Set        // public files whose mode the file system does not keep
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
+	lostOwners     map[string]string // files that have lost their owner, where that is no failure -> why
 }
 
 // found returns the findings for a report. The maps are shared, since they may have a million paths: callers only read them.
@@ -52,8 +53,14 @@ func (f *findings) noteDrifted(path, how string)          { f.drifted[path] = ho
 func (f *findings) noteTaken(path, by string)             { f.taken[path] = by }
 func (f *findings) noteLoose(path string)                 { f.loose[path] = true }
 func (f *findings) noteLostAttributes(path, which string) { f.lostAttributes[path] = which }
-func (f *findings) forgetLostAttributes(path string)      { delete(f.lostAttributes, path) }
+func (f *findings) noteLostOwner(path, why string)        { f.lostOwners[path] = why }
 func (f *findings) forgetDrift()                          { clear(f.drifted) }
+
+// forgetLostAttributes ends the notes about a file that is written again.
+func (f *findings) forgetLostAttributes(path string) {
+	delete(f.lostAttributes, path)
+	delete(f.lostOwners, path)
+}
 
 // forget takes a path out before it is looked at again.
 func (f *findings) forget(path string) {

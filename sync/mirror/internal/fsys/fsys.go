@@ -343,13 +343,19 @@ func OpenState(d FS, path string) (Dir, error) {
 	return dir, nil
 }
 
-// othersCanWrite reports whether others than root can write a directory. As in package safepath, the group root is trusted: a umask
-// of 002 lets it write.
+// othersCanWrite reports whether others than root can write a directory.
 func othersCanWrite(dir Dir, info fs.FileInfo) bool {
 	stat := info.Sys().(*syscall.Stat_t)
 	if stat.Uid != 0 || info.Mode()&0o002 != 0 {
 		return true
 	}
+	return GroupCanWrite(dir, info)
+}
+
+// GroupCanWrite reports whether a group or an access control list lets others than the owner write a directory. As in package
+// safepath, the group root is trusted: a umask of 002 lets it write.
+func GroupCanWrite(dir Dir, info fs.FileInfo) bool {
+	stat := info.Sys().(*syscall.Stat_t)
 	if info.Mode()&0o020 == 0 {
 		return false
 	}

@@ -151,6 +151,7 @@ func (j *Journal) BaseAfter(t Undo, left bool) (b plan.Base, based bool, err err
 	}
 	if written {
 		b.Hash, b.Size, b.Mode, b.Forced = now.Hash, now.Size, now.Mode, now.Forced
+		b.Kept = now.Kept
 	}
 	b.Left = new(now.Written())
 	return b, true, err

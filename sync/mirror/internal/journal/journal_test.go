@@ -38,6 +38,7 @@ func randomLine(r *rand.Rand, seq *uint64) Record {
 		return Record{Ran: &Ran{Trigger: fmt.Sprintf("t%d", r.IntN(2)), Seq: uint64(r.IntN(int(*seq) + 1)), Failed: []string{"", "gave up"}[r.IntN(2)]}}
 	case 2:
 		b := plan.Base{Version: version(1 + r.IntN(200)), Hash: plan.Hash{byte(r.IntN(256))}, Size: int64(r.IntN(100))}
+		b.Kept = plan.Kept{Mode: 0o640, Owned: true, GID: uint32(b.Size)}
 		return Record{Staged: []File{NewFile(path(), "temp", b), NewFile("z", "", b)}}
 	default:
 		*seq++

@@ -39,6 +39,8 @@ type Record struct {
 	Base    []File             `json:"base,omitempty"`    // rewritten journal: files
 	Due     []DueMark          `json:"due,omitempty"`     // runs that are owed; rewritten journal: all changes that triggers have not seen
 
+	Removed map[string]plan.Kept `json:"removed,omitempty"` // rewritten journal: see Journal.Kept
+
 	Rollouts *[]rolloutFile `json:"rollouts,omitempty"` // all paths that rollouts have changed, when they change
 
 	ID       string             `json:"id,omitempty"`       // once: see Summary.ID
@@ -77,6 +79,8 @@ type File struct {
 	Expires int64      `json:"expires,omitempty"` // Unix milliseconds
 	MadeOf  string     `json:"made_of,omitempty"` // the values in the text of a template
 	Left    *string    `json:"left,omitempty"`    // see plan.Base
+	Kept    plan.Kept  `json:"keeps,omitzero"`
+	Found   *int64     `json:"found,omitempty"` // Unix nanoseconds
 }
 
 // Undo says how to roll back one path of a change.
@@ -130,7 +134,10 @@ func NewFile(path, temp string, b plan.Base) File {
 	temp = strings.TrimPrefix(temp, layout.Parent(path)+"/")
 	f := File{
 		Path: path, Temp: temp, Version: b.Version.String(), Hash: base64.RawURLEncoding.EncodeToString(b.Hash[:]), Size: b.Size,
-		Mode: uint16(b.Mode), MadeOf: b.MadeOf,
+		Mode: uint16(b.Mode), MadeOf: b.MadeOf, Kept: b.Kept,
+	}
+	if !b.Found.IsZero() {
+		f.Found = new(b.Found.UnixNano())
 	}
 	if !b.Expires.IsZero() {
 		f.Expires = b.Expires.UnixMilli()
@@ -164,6 +171,10 @@ func (f File) Base() (b plan.Base, err error) {
 	}
 	copy(b.Hash[:], h)
 	b.Size, b.Mode, b.MadeOf = f.Size, fs.FileMode(f.Mode), f.MadeOf
+	b.Kept = f.Kept
+	if f.Found != nil {
+		b.Found = time.Unix(0, *f.Found)
+	}
 	if f.Expires != 0 {
 		b.Expires = time.UnixMilli(f.Expires)
 	}

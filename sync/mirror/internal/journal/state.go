@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"io"
+	"maps"
 
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -21,6 +22,7 @@ type state struct {
 
 	rollouts map[string]Rollout // see Journal.SetRollouts; it is replaced, never changed
 	changes  changes
+	removed  map[string]plan.Kept // of paths without a base
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
@@ -52,7 +54,7 @@ type Mark struct {
 func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
-		rollouts: map[string]Rollout{}, changes: changes{of: map[string]*change{}},
+		rollouts: map[string]Rollout{}, changes: changes{of: map[string]*change{}}, removed: map[string]plan.Kept{},
 	}
 }
 
@@ -84,6 +86,7 @@ func (l *state) apply(n Record) error {
 	}
 	l.rollouts = rollouts
 	l.identify(n.ID)
+	maps.Copy(l.removed, n.Removed)
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
 	}
@@ -150,6 +153,7 @@ func (l *state) conclude(o Outcome) {
 		}
 		l.changing(f.Path)
 		l.base[f.Path] = b
+		delete(l.removed, f.Path)
 		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
 	}
 	swapped := l.Swap != nil
@@ -157,7 +161,7 @@ func (l *state) conclude(o Outcome) {
 	for _, g := range o.Gone {
 		alters = true
 		l.changing(g.Path)
-		delete(l.base, g.Path)
+		l.dropBase(g.Path)
 		changed[g.Path] = Mark{o.Seq, g.Write}
 	}
 	for _, d := range o.Unmade {
@@ -228,6 +232,9 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	}
 	if len(l.Mounts) > 0 {
 		add(Record{Mounts: &l.Mounts})
+	}
+	if len(l.removed) > 0 {
+		add(Record{Removed: l.removed})
 	}
 	for d := range l.dirs {
 		add(Record{Made: []string{d}})

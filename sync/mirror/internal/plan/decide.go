@@ -22,12 +22,18 @@ func (i *Item) decideAdopted(a action) action {
 	switch {
 	case a == nothing || a == forget:
 		return a
+	case i.WasThere() && a == write:
+		return a
 	case i.Absence == Late: // something newer may come
 		return await
 	case a != remove:
 		return a
 	case i.Absence == Never:
 		return release
+	case i.WasThere() && i.Absence == Withdrawn: // the source refuses the file if it hides a value there
+		return release
+	case i.WasThere():
+		return remove
 	}
 	return retain
 }

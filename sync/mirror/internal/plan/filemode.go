@@ -21,6 +21,8 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	old := i.Desired.Mode
 	if !i.HasDesired {
 		old = usual
+	} else if i.Desired.Unchosen && !i.OnDisk.SameAsBase {
+		old = DefaultMode // other hosts do not have the mode that this one keeps, and the edit may be a secret
 	}
 	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
 	chosen := i.chmodded() && !i.OnDisk.ModTime.After(time.UnixMilli(i.Base.Version.HLC.Milli()))

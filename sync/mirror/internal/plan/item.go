@@ -22,6 +22,7 @@ type Desired struct {
 	Mode       fs.FileMode // permission bits for the file: SourceMode, or else the mirror's default
 	SourceMode uint16      // permission bits of the value; 0: it has none
 	Expires    time.Time   // zero: never
+	Unchosen   bool        // neither the value nor the mirror sets a mode, so Kept decides
 	KeepsMode  bool        // Mode is only a limit: a file that exists keeps its mode within it
 	MadeOf     string      // the values in the text of a template
 	Fault      string      // why that is not the text of the present template
@@ -34,7 +35,7 @@ type Attrs struct {
 	UID, GID uint32
 }
 
-// Adopted reports whether the mirror found the file in its directory after it had lost its journal.
+// Adopted reports whether the mirror found the file in its directory when it began its journal.
 func (b *Base) Adopted() bool { return b.Version.IsZero() && b.Left == nil }
 
 // Written returns the version that the mirror last put at the path; zero: none.
@@ -58,6 +59,10 @@ type Base struct {
 	MadeOf  string      // as in Desired
 	Held    bool        // the removal waits for a confirmation
 	Forced  Attrs       // what the file system gave the file, if it did not keep the desired attributes
+	Kept    Kept
+
+	// Found is the modification time of an adopted file that was there before the mirror's first run. It is zero after a lost journal.
+	Found time.Time
 
 	// Left is the version that a rollback could not take away; zero for a removal. Hash and the attributes describe its file. Version,
 	// Expires and MadeOf stay those of before the change, with a zero Version for no file. Nil: the path is as Version says.
@@ -116,6 +121,11 @@ type Item struct {
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
+}
+
+// WasThere reports whether the file is still as it was before the mirror's first run.
+func (i *Item) WasThere() bool {
+	return i.HasBase && i.Base.Adopted() && !i.Base.Found.IsZero() && i.OnDisk.SameAsBase
 }
 
 // Unchanged reports whether the source, the file and the base agree.

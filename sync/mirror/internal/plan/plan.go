@@ -3,7 +3,7 @@
 //
 // The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
 //   - An ignored path is never written, removed, published or deleted, in any direction.
-//   - A file is removed only if it has a base, that is, if the mirror wrote or published it.
+//   - A file is removed only if it has a base, that is, if the mirror wrote, published or adopted it.
 //   - Too many removals at once are held, and so is the removal of the last files. Values that expired are never held.
 //   - The files of one write of the source stay together.
 //
@@ -112,6 +112,7 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		if edited {
 			i = i.asEdit()
 		}
+		i.Confirmed = i.Confirmed || i.WasThere() // such a file is set aside, so its removal loses nothing
 		a := r.decide(i)
 		if edited && (a == nothing || a == keep) {
 			p.Edited = append(p.Edited, i)

@@ -44,29 +44,6 @@ func (t *Tree) Stage(temp string, w plan.Desired, r io.Reader) (f fsys.File, b p
 	return f, b, nil
 }
 
-// KeepOwner gives a new file the owner and group of the file that it replaces, unless the mirror sets them. If the process may not do
-// that, it is an error only for a mode that would lock out the readers of the old file.
-func (t *Tree) KeepOwner(path string, f fsys.File, mode fs.FileMode) error {
-	info, err := t.Lstat(path)
-	if err != nil || !info.Mode().IsRegular() {
-		return nil //nolint:nilerr // there is none
-	}
-	was, owner, group := info.Sys().(*syscall.Stat_t), -1, -1
-	if t.owner < 0 && int(was.Uid) != os.Geteuid() {
-		owner = int(was.Uid)
-	}
-	if t.group < 0 && int(was.Gid) != os.Getegid() {
-		group = int(was.Gid)
-	}
-	if owner < 0 && group < 0 {
-		return nil
-	}
-	if err := f.Chown(owner, group); err != nil && mode&0o004 == 0 {
-		return fmt.Errorf("keep the owner %d and group %d of the file; or set others: %w", was.Uid, was.Gid, err)
-	}
-	return nil
-}
-
 // unlink removes a file or an empty directory.
 func (t *Tree) unlink(path string) error {
 	d, err := t.Open(layout.Parent(path))

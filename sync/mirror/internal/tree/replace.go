@@ -3,6 +3,7 @@ package tree
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"syscall"
 
@@ -64,7 +65,11 @@ func (t *Tree) Rewrite(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	err = t.KeepOwner(path, staged, mode)
+	was := attrsOf(info)
+	given, err := t.GiveOwner(staged, plan.Kept{Owned: true, UID: was.UID, GID: was.GID})
+	if err == nil && !given && mode&0o004 == 0 { // the readers of the old file would be locked out
+		err = fmt.Errorf("keep the owner %d and group %d of the file: %w", was.UID, was.GID, fs.ErrPermission)
+	}
 	fsys.KeepAttributes(old, staged, mode)
 	err = errors.Join(err, staged.Sync(), staged.Close())
 	if err == nil {

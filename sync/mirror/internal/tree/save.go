@@ -40,7 +40,8 @@ func (t *Tree) saveTo(path string, to fsys.Dir, as string) error {
 	return t.CopyTo(path, to, as, true)
 }
 
-// CopyTo copies a file with its mode, owner, time and attributes. If we may not set the owner, only we can read the copy.
+// CopyTo copies a file with its mode, owner, time and attributes. If we may not set the group of a private file, only we can read
+// the copy.
 func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 	i := plan.Item{Path: path}
 	if err := t.Observe(&i); err != nil {
@@ -60,9 +61,12 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 		return err
 	}
 	_, err = io.Copy(f, from)
-	if st, ok := info.Sys().(*syscall.Stat_t); err == nil && ok && f.Chown(int(st.Uid), int(st.Gid)) == nil {
+	was := attrsOf(info)
+	sameGroup := f.Chown(int(was.UID), int(was.GID)) == nil || f.Chown(-1, int(was.GID)) == nil
+	if err == nil && (sameGroup || was.Mode&0o004 != 0) {
 		err = f.Chmod(info.Mode().Perm())
-		fsys.KeepAttributes(from.file, f, info.Mode())
+		mode, _ := fsys.ModeFromACL(from.file) // only a file with such a list needs it
+		fsys.KeepAttributes(from.file, f, mode)
 	}
 	if durable {
 		err = errors.Join(err, f.Sync())

@@ -42,7 +42,7 @@ const readFlags = os.O_RDONLY | syscall.O_NONBLOCK
 // Default permission bits.
 const (
 	DirMode  = 0o755
-	FileMode = 0o644 // of files whose mode nobody chose
+	FileMode = plan.DefaultMode
 )
 
 const (
@@ -157,9 +157,12 @@ func (t *Tree) OpenFile(path string) (fsys.File, error) {
 	return d.Open(layout.Name(path), readFlags, 0)
 }
 
-// Observe sets i.OnDisk from the entry at the path. With KeepsMode it also resolves i.Desired.Mode.
+// Observe sets i.OnDisk from the entry at the path. With KeepsMode or Unchosen it also resolves i.Desired.Mode.
 func (t *Tree) Observe(i *plan.Item) error {
 	i.OnDisk = plan.OnDisk{}
+	if i.Desired.Unchosen {
+		i.Desired.Mode = i.Base.Kept.ModeFor(i.Desired)
+	}
 	limit := i.Desired.Mode
 	if i.Desired.KeepsMode {
 		i.Desired.Mode &= FileMode

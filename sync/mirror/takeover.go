@@ -1,0 +1,173 @@
+package mirror
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// Each version is a new file, but applications depend on the owner, group and mode of the old one. The mirror records them when it
+// takes a file over, since the file itself may later be removed, replaced or given another mode by mistake.
+
+// succession is how the next version of a path follows the file that is there.
+type succession struct {
+	old   plan.Predecessor
+	info  fs.FileInfo // of old
+	at    string      // of old, from the root
+	first bool        // old is not the mirror's file
+	kept  plan.Kept
+}
+
+// succeed looks at the file of an item, and decides what its next version keeps.
+func (at *site) succeed(i plan.Item) succession {
+	i.Base, i.HasBase = at.j.Base(i.Path) // the item of a conflict may lack it
+	s := succession{at: i.Path, first: !isOwn(i), kept: at.j.Kept(i.Path)}
+	if at.dir.hasLive() && (!s.first || at.dir.isLink(layout.First(i.Path))) {
+		s.at = at.j.Summary().Generation + "/" + i.Path
+	}
+	s.old, s.info = at.dir.top.Predecessor(s.at, at.makersOfRoot)
+	switch {
+	case !s.old.Valid:
+	case s.first:
+		s.kept = at.keptAtFirst(i, s.old)
+	default:
+		s.kept = at.keptLater(i, s.old)
+	}
+	return s
+}
+
+// keptAtFirst returns what is kept of a file that the mirror takes over. That is nothing if a new file would be the same.
+func (at *site) keptAtFirst(i plan.Item, old plan.Predecessor) (k plan.Kept) {
+	if i.Desired.Unchosen || i.Desired.KeepsMode {
+		k = k.WithModeOf(old)
+	}
+	usualMode := k.Mode == 0 || old.Mode == plan.DefaultMode
+	if usualMode && old.Usual && old.GID == at.dir.files().InheritedGroup(layout.Parent(i.Path)) {
+		return plan.Kept{}
+	}
+	return k.WithOwnerOf(old)
+}
+
+// keptLater returns what is kept of the mirror's own file. A chown counts. A chmod, or another file in its place, counts only where
+// the mirror would not undo it.
+func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
+	k := i.Base.Kept
+	chmodStays := at.o.publishes() && i.Desired.Unchosen && old.Mode != i.Base.Mode
+	followsMode := k.Mode != 0 && (chmodStays || i.Desired.KeepsMode)
+	if followsMode || i.Desired.KeepsMode && old.Makers == plan.AnyUser {
+		k = k.WithModeOf(old)
+	}
+	counts := i.OnDisk.SameAsBase || at.o.keepsEdits() || at.o.File != ""
+	stillLost := k.Lost && int(old.UID) == os.Geteuid()
+	if !counts || stillLost || old.Usual && !k.Owned {
+		return k
+	}
+	next := k.WithOwnerOf(old)
+	hasSecret := i.OnDisk.SameAsBase && i.Desired.Private() && old.Mode&0o004 == 0
+	switch {
+	case hasSecret && !k.Doubted:
+		next.Doubted = false
+	case !i.OnDisk.SameAsBase && next.UID != k.UID && !at.dir.top.Trusts(next.UID):
+		next.Doubted = true // not even the owner of the directory gets a secret by replacing its file
+	}
+	return next
+}
+
+// sameContent records that the old file has the content of the version. If that is a secret, its owner knows it already.
+func (s *succession) sameContent(d plan.Desired) {
+	if s.first && d.Private() && s.old.Valid && s.info.Size() > 0 {
+		s.kept.Doubted = false
+	}
+}
+
+// makersOfRoot returns who could have made the mirror's directory: anybody, in a place such as /tmp.
+func (at *site) makersOfRoot() plan.Makers {
+	const open = fs.ModeSticky | 0o002
+	info, err := at.disk.Lstat(filepath.Dir(fsys.Resolve(at.o.Dir)))
+	if err != nil || info.Mode()&open == open {
+		return plan.AnyUser
+	}
+	return plan.Trusted
+}
+
+// inherit gives a staged file the kept owner and group, and the extended attributes of the file that it replaces. It returns what
+// the base of the file keeps.
+func (pl *placer) inherit(i plan.Item, s succession, staged fsys.File, b plan.Base) (plan.Kept, error) {
+	if s.kept.Doubted {
+		old := plan.Item{Path: s.at, Base: b, HasBase: true}
+		if pl.dir.top.Observe(&old) == nil && old.OnDisk.SameAsBase {
+			s.sameContent(i.Desired)
+		}
+	}
+	owns := s.kept.Owns(i.Desired)
+	s.kept.Lost = false
+	if owns {
+		given, err := pl.dir.top.GiveOwner(staged, s.kept)
+		if err != nil {
+			return s.kept, err
+		}
+		s.kept.Lost = !given
+	}
+	pl.todo.forgetLostAttributes(i.Path)
+	switch {
+	case !s.old.Valid:
+	case pl.dir.top.Trusts(s.old.UID), owns && s.kept.UID == s.old.UID: // an access control list can give away as much as an owner
+		pl.inheritAttributes(i, s, staged)
+	case pl.dir.ids.user < 0 && (s.old.Makers != plan.Trusted || s.kept.Doubted):
+		pl.todo.noteLostOwner(i.Path, "other users can create files in its directory, so it does not stay with "+ownerName(s.old.UID, s.old.GID))
+	}
+	return s.kept, nil
+}
+
+// inheritAttributes copies the extended attributes, and records those that are lost.
+func (pl *placer) inheritAttributes(i plan.Item, s succession, staged fsys.File) {
+	old, err := pl.dir.top.OpenFile(s.at)
+	if err != nil {
+		return // it is gone meanwhile, or not ours to read
+	}
+	defer old.Close() //nolint:errcheck // read only
+	if now, err := old.Stat(); err != nil || !fsys.SameFile(now, s.info) {
+		return
+	}
+	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
+		pl.todo.noteLostAttributes(i.Path, strings.Join(lost, ", "))
+	}
+}
+
+// reportLostOwner reports a file as long as it lacks the owner or group that the process could not give it. A single run does not
+// fail for a file that everybody can still read.
+func (at *site) reportLostOwner(path string, k plan.Kept) {
+	if !k.Lost {
+		return
+	}
+	now, _ := at.dir.files().Predecessor(path, at.makersOfRoot)
+	if !now.Valid || at.dir.top.HasOwner(now.UID, now.GID, k) {
+		return
+	}
+	why := fmt.Sprintf("the file is written, but this process may not keep its owner %s, so it belongs to %s",
+		ownerName(k.UID, k.GID), ownerName(now.UID, now.GID))
+	if at.once && now.Mode&0o004 != 0 {
+		at.todo.noteLostOwner(path, why)
+		return
+	}
+	at.todo.noteDrifted(path, why+": chown it and run the mirror as root, or accept that with the settings owner and group")
+}
+
+// ownerName returns "root:www-data", with numbers for unknown names.
+func ownerName(uid, gid uint32) string {
+	owner, group := fmt.Sprint(uid), fmt.Sprint(gid)
+	if u, err := user.LookupId(owner); err == nil {
+		owner = u.Username
+	}
+	if g, err := user.LookupGroupId(group); err == nil {
+		group = g.Name
+	}
+	return owner + ":" + group
+}

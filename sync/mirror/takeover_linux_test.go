@@ -1,0 +1,188 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"syncagent/sync/mirror/internal/fsys"
+)
+
+// existing makes a file as an application has it.
+func (b *bench) existing(rel, text string, uid, gid int, mode fs.FileMode) {
+	b.t.Helper()
+	b.write(rel, text)
+	must(b.t, os.Chown(b.path(rel), uid, gid), os.Chmod(b.path(rel), mode))
+}
+
+func (b *bench) attrs(rel string) string {
+	b.t.Helper()
+	st := b.stat(rel)
+	return fmt.Sprintf("%d:%d %04o", st.Uid, st.Gid, st.Mode&0o7777)
+}
+
+func (b *bench) expectAttrs(when, rel, want string) {
+	b.t.Helper()
+	if got := b.attrs(rel); got != want {
+		b.t.Errorf("%s: %s is %s, want %s", when, rel, got, want)
+	}
+}
+
+func TestChosenAttributesWinOverKeptOnes(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	b := newBench(t)
+	b.existing("key", "1", 7, 8, 0o600)
+	b.existing("script", "1", 7, 8, 0o750)
+	b.src.write(putMode("/p/key", "1", 0o600), put("/p/script", "1"), put("/p/new", "1"))
+	b.mustOnce()
+	must(t, os.Chown(b.path("new"), 0, 9))
+	b.src.write(put("/p/key", "2"), putMode("/p/script", "2", 0o700), put("/p/new", "2"))
+	b.mustOnce()
+	b.expectAttrs("the value lost its mode", "key", "7:8 0644")
+	b.expectAttrs("the value got a mode", "script", "7:8 0700")
+	b.expectAttrs("after chown", "new", "0:9 0644")
+	b.src.write(put("/p/script", "3"))
+	b.opt.FileMode, b.opt.Group = 0o644, "5"
+	b.mustOnce()
+	b.expectAttrs("with settings", "script", "7:5 0644")
+}
+
+func TestNobodyGetsASecretByMakingItsFile(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for name, c := range map[string]struct {
+		opt        Options
+		dir        fs.FileMode
+		path, text string
+		want       string
+	}{
+		"open to all":             {Options{}, 0o777 | fs.ModeSticky, "key", "secret", "0:0 0640"},
+		"open to a group":         {Options{}, 0o770, "key", "", "0:0 0640"},
+		"with its own directory":  {Options{}, 0o777, "d/key", "", "0:0 0640"},
+		"swap":                    {Options{Swap: SwapDirectory}, 0o777, "key", "", "0:0 0640"},
+		"one file":                {Options{File: "key"}, 0o777, "key", "", "0:0 0640"},
+		"both":                    {Options{Mode: ModeBoth}, 0o770, "key", "", "0:0 0640"},
+		"a member has the secret": {Options{}, 0o770, "key", "secret", "7:8 0640"},
+		"root gave the directory": {Options{}, 0o755, "d/key", "", "7:8 0640"},
+	} {
+		b := newBench(t)
+		b.opt.Swap, b.opt.File, b.opt.Mode = c.opt.Swap, c.opt.File, c.opt.Mode
+		b.existing(c.path, c.text, 7, 8, 0o640)
+		must(t, os.MkdirAll(b.path("d"), 0o755), os.Chown(b.path("d"), 7, 8), os.Chown(b.dir, 0, 8), os.Chmod(b.dir, c.dir))
+		_ = unix.Setxattr(b.path(c.path), aclAttribute, []byte(readerACL), 0) // not every file system has them
+		for _, text := range []string{"secret", "next secret"} {
+			b.src.write(putMode("/p/"+c.path, text, 0o640))
+			b.push()
+		}
+		b.expectAttrs(name, c.path, c.want)
+		if _, err := unix.Getxattr(b.path(c.path), aclAttribute, nil); err == nil && b.stat(c.path).Uid == 0 {
+			t.Errorf("%s: the file has the list of the other user", name)
+		}
+	}
+}
+
+// groupsOnlyDisk lets the process set the group of a file, but not its owner.
+type (
+	groupsOnlyDisk struct{ fsys.OS }
+	groupsOnlyDir  struct{ oneModeDir }
+	groupsOnlyFile struct{ fsys.File }
+)
+
+func (d groupsOnlyDisk) OpenDir(path string) (fsys.Dir, error) {
+	dir, err := d.OS.OpenDir(path)
+	return groupsOnlyDir{oneModeDir{dir}}, err
+}
+
+func (d groupsOnlyDir) Open(name string, flag int, mode fs.FileMode) (fsys.File, error) {
+	f, err := d.Dir.Open(name, flag, mode)
+	return groupsOnlyFile{f}, err
+}
+
+func (f groupsOnlyFile) Chown(uid, gid int) error {
+	if uid > 0 {
+		return unix.EPERM
+	}
+	return f.File.Chown(uid, gid)
+}
+
+func TestOwnerThatCannotBeKeptIsReported(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	b := newBench(t)
+	once := func() error {
+		m := b.mirror()
+		m.disk = groupsOnlyDisk{}
+		return m.Once(t.Context())
+	}
+	b.existing("a", "1", 7, 8, 0o640)
+	b.src.write(put("/p/a", "1"))
+	must(t, once())
+	for _, text := range []string{"2", "3"} {
+		b.src.write(put("/p/a", text))
+		for range 2 {
+			if err := once(); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "may not keep its owner") {
+				t.Errorf("version %s: %v", text, err)
+			}
+		}
+		b.expect(map[string]string{"a": text})
+		b.expectAttrs(text, "a", "0:8 0640")
+	}
+	b.opt.Owner = "0"
+	must(t, once())
+}
+
+func TestPreviewNamesModesAndOwners(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	b := newBench(t)
+	b.opt.Group = "70002"
+	b.existing("same", "1", 70001, 70002, 0o750)
+	b.existing("mode", "1", 70001, 70002, 0o640)
+	b.existing("owner", "0", 70001, 70003, 0o640)
+	b.src.write(put("/p/same", "1"), putMode("/p/mode", "1", 0o600), put("/p/owner", "1"))
+	got, err := b.mirror().Preview(t.Context())
+	want := []Step{{Replace, "/p/mode", "same content, mode 0640 to 0600"}, {Replace, "/p/owner", "owner 70001:70003 to 70001:70002"}}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+func TestFilesBeforeTheFirstRunAreNoEdits(t *testing.T) {
+	t.Parallel()
+	for _, first := range []Options{{}, {Check: []string{"false"}}, {Trial: []string{"false"}}} {
+		b := pushBench(t, ModeBoth)
+		b.src.write(put("/p/page", "production"), put("/p/default", "1"))
+		b.src.write(del("/p/default"))
+		local := map[string]string{"page": "stock page", "default": "stock site", "own": "only here"}
+		for rel, text := range local {
+			b.write(rel, text)
+		}
+		if got := steps(t, b.twoWay()); got != "remove /p/default, put /p/own, replace /p/page" {
+			t.Error(got)
+		}
+		if first.canRefuse() { // the files must not become edits by waiting, or by a restart
+			b.opt.Check, b.opt.Trial = first.Check, first.Trial
+			_ = b.twoWay().Once(t.Context())
+			b.expect(local)
+			b.opt.Check, b.opt.Trial = nil, nil
+		}
+		b.push()
+		want := map[string]string{"page": "production", "own": "only here"}
+		b.expect(want)
+		b.expectSource(want)
+		if kept := b.keptFiles(); !slices.Contains(kept, "stock page") || !slices.Contains(kept, "stock site") {
+			t.Errorf("kept are %q", kept)
+		}
+		b.write("default", "made later")
+		b.push()
+		want["default"] = "made later"
+		b.expectSource(want)
+	}
+}
