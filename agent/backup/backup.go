@@ -34,6 +34,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/interrupt"
 )
 
 // Omission is a value that the agent showed, and that a restore does not show.
@@ -193,6 +194,7 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		}
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is temporary
+	interrupt.Temporary(ctx, dir)
 	s, err := b.unpack(ctx, c, dir)
 	if err != nil {
 		return restoreError(err, dir)

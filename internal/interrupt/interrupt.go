@@ -1,4 +1,5 @@
-// Package interrupt ends a context at a signal, and records with a type whether somebody at a terminal sent it.
+// Package interrupt ends a context at a signal, and records with a type whether somebody at a terminal sent it. Guard keeps
+// signals from leaving temporary files behind.
 package interrupt
 
 import (

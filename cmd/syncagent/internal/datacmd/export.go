@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,7 @@ import (
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/interrupt"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/shell"
 )
@@ -150,6 +152,18 @@ func download(ctx context.Context, env *cli.Env, e *apiv1.Entry, read func(io.Re
 
 func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions) error {
 	prefix, dest := args[0], args[1]
+	if o.backup == "" {
+		return export(ctx, env, prefix, dest, o)
+	}
+	// The backup is unpacked into a temporary directory, with all its secrets.
+	err := interrupt.Guard(ctx, func(ctx context.Context) error { return export(ctx, env, prefix, dest, o) })
+	if dest == "-" && errors.Is(err, syscall.EPIPE) {
+		interrupt.Exit(syscall.SIGPIPE) // as any other command before `| head`
+	}
+	return err
+}
+
+func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOptions) error {
 	if err := cli.CheckOrder("export", prefix, dest); err != nil {
 		return err
 	}
@@ -189,6 +203,9 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err != nil {
 		return err
 	}
+	if out.file != nil && out.file.IsTemporary() {
+		interrupt.Temporary(ctx, out.file.Name())
+	}
 	var bar *cli.Progress
 	if dest != "-" {
 		bar = env.NewProgress("exporting", "paths")
@@ -197,6 +214,9 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	written, left := 0, 0
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		bar.Step()
 		name := record.Relative(prefix, e.GetPath())
 		in := &ioerr.Reader{From: value}

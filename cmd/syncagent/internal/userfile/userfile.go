@@ -81,6 +81,9 @@ func linked(name string) string {
 	return name
 }
 
+// IsTemporary reports whether the file has a temporary name until Finish. A device or pipe has none.
+func (f *File) IsTemporary() bool { return f.name != "" }
+
 // Replaces reports whether Finish will replace a file that exists.
 func (f *File) Replaces() bool { return f.name != "" && IsRegular(f.name) }
 
