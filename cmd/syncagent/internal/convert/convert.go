@@ -37,9 +37,13 @@ type Value struct {
 	Warning string    // set: why the content may not be what was meant
 
 	Mode    *uint32     // permission bits that were chosen for the value
+	Chosen  bool        // the user has given Mode, so nothing else counts
 	File    fs.FileMode // those of a file, which its umask may have chosen
 	FromGit bool        // File comes from git, which records only whether a file is executable
 	Secret  bool        // only the owner may read it, unless its path has a mode
+
+	// Shelter names a private file or directory that has kept other users from the value. That protection is not stored.
+	Shelter string
 }
 
 // format is one that Read knows.

@@ -16,25 +16,48 @@ import (
 )
 
 // Dir is an open directory whose files are values.
-type Dir struct{ tree }
+type Dir struct {
+	tree
+	name string
+}
 
 // OpenDir opens a directory. With follow, its symbolic links are followed, wherever they lead.
 func OpenDir(name string, follow bool) (Dir, error) {
 	if follow {
-		return Dir{followed(name)}, nil
+		return Dir{followed(name), name}, nil
 	}
 	root, err := os.OpenRoot(name)
-	return Dir{root}, err
+	return Dir{root, name}, err
 }
 
 // Read calls fn for every file at and below the directory, depth first, names ascending.
 func (d Dir) Read(fn func(*Value) error) error {
+	var dir, shelter string // of the last file
 	return d.walk(func(name string, err error) error {
 		if err != nil {
 			return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 		}
-		return d.File(name, fn)
+		if path.Dir(name) != dir {
+			dir = path.Dir(name)
+			shelter = d.shelter(name)
+		}
+		return d.File(name, func(v *Value) error {
+			v.Shelter = shelter
+			return fn(v)
+		})
 	})
+}
+
+// shelter returns the Value.Shelter of a file.
+func (d Dir) shelter(name string) string {
+	dir := shelterOf(name, func(dir string) bool {
+		info, err := d.Lstat(dir)
+		return err == nil && IsPrivate(info.Mode())
+	})
+	if dir == "" {
+		return ""
+	}
+	return filepath.Join(d.name, dir)
 }
 
 // Count returns how many files Read will find.

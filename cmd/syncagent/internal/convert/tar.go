@@ -52,6 +52,7 @@ func readTar(in *bufio.Reader, fn func(*Value) error) error {
 func readArchive(in io.Reader, fn func(*Value) error) error {
 	counted := &io.LimitedReader{R: in, N: math.MaxInt64} // N counts down
 	t := tar.NewReader(counted)
+	private := map[string]bool{} // directories, which come before their files
 	for {
 		before := counted.N
 		h, err := t.Next()
@@ -64,7 +65,11 @@ func readArchive(in io.Reader, fn func(*Value) error) error {
 		if err != nil {
 			return at("tar", err)
 		}
+		if h.Typeflag == tar.TypeDir && IsPrivate(h.FileInfo().Mode()) {
+			private[path.Join(".", path.Clean("/"+h.Name))] = true
+		}
 		if v := member(t, h); v != nil {
+			v.Shelter = shelterOf(v.Name, func(dir string) bool { return private[dir] })
 			if err := fn(v); err != nil {
 				return err
 			}

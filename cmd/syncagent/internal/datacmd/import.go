@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -34,7 +35,10 @@ The mode of a file is imported unless it is 0644 or 0664, the usual mode of new 
 or 0777, as on disks without modes. Then the path keeps its mode; if it has none, mirrors use
 their file_mode. 0775 counts as 0755. An archive from git only says which files are executable.
 A warning names the paths whose mode becomes wider. Values from Vault and from Secrets get 0600
-if the path has no mode.
+if the path has no mode. --mode gives all values one mode instead.
+
+The protection of a private directory, or of a private env or YAML file, is not stored. Import
+warns about such values, and --diff hides their content. --mode 0600 keeps them private.
 
 Special files, files over the agent's limits.value and names that cannot be paths are left out
 and reported, and the exit code is 8. So are symbolic links in DIR without --follow-links.
@@ -65,7 +69,7 @@ type importOptions struct {
 	writer.Options
 	writer.ImportOptions
 	watch, follow bool
-	format        string
+	format, mode  string
 }
 
 // Import returns the command `syncagent import`.
@@ -94,18 +98,20 @@ func Import(env *cli.Env) *cobra.Command {
 	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
+	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("watch", "diff")
 	cmd.MarkFlagsMutuallyExclusive("watch", "follow-links")
+	cmd.MarkFlagsMutuallyExclusive("watch", "mode")
 	o.AddKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
 	return cmd
 }
 
 func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
-	if err := o.Check(env); err != nil {
+	if err := cmp.Or(o.Check(env), o.parseMode()); err != nil {
 		return err
 	}
 	w, err := writer.New(ctx, env, o.Options)
@@ -174,8 +180,52 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		return in, err
 	}
 	kept := &keptStream{rest: stream}
-	read := func(fn func(*convert.Value) error) error { return convert.Read(kept.reader(), o.format, fn) }
+	shelter := o.shelter(name)
+	read := func(fn func(*convert.Value) error) error {
+		return convert.Read(kept.reader(), o.format, func(v *convert.Value) error {
+			v.Shelter = cmp.Or(v.Shelter, shelter)
+			return fn(v)
+		})
+	}
 	return writer.Input{Read: read, Keep: kept.keep, Close: stream.Close}, nil
+}
+
+// parseMode sets Mode from --mode.
+func (o *importOptions) parseMode() error {
+	if o.mode == "" {
+		return nil
+	}
+	if err := api.CheckDecimalMode(o.mode); err != nil {
+		return cli.Usagef("--mode %v", err)
+	}
+	bits, err := api.ParseMode(o.mode)
+	if err != nil || bits == 0 {
+		return cli.Usagef("--mode: want permission bits in octal such as 0600, at most 0777")
+	}
+	o.Mode = uint32(bits)
+	return nil
+}
+
+// shelter returns the convert.Value.Shelter of an env or YAML file. The mode of an archive or export says nothing about its values.
+func (o *importOptions) shelter(name string) string {
+	if o.format != "env" && o.format != "yaml" {
+		return ""
+	}
+	if name == "-" {
+		if info, err := os.Stdin.Stat(); err == nil && convert.IsPrivate(info.Mode()) {
+			return "standard input"
+		}
+		return ""
+	}
+	if !userfile.IsRegular(name) { // a pipe in /dev/fd
+		return ""
+	}
+	for _, at := range []string{name, filepath.Dir(name)} {
+		if info, err := os.Stat(at); err == nil && convert.IsPrivate(info.Mode()) {
+			return at
+		}
+	}
+	return ""
 }
 
 // checkInput returns an error if the flags do not suit the input.

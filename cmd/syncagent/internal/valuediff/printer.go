@@ -38,13 +38,21 @@ func (o *Options) Check(env *cli.Env) error {
 type Printer struct {
 	env    *cli.Env
 	reveal bool
+	secret bool // all values count as private
 }
 
 // Printer returns a Printer with these options.
 func (o *Options) Printer(env *cli.Env) Printer { return Printer{env: env, reveal: o.Reveal} }
 
+// Hiding returns a Printer that treats all values as private if secret is set.
+func (p Printer) Hiding(secret bool) Printer {
+	p.secret = secret
+	return p
+}
+
 // Print prints the difference between two sides, and reports whether there is one.
 func (p Printer) Print(path string, before, after Side) bool {
+	after.Secret = after.Secret || p.secret
 	d := Compare(path, before, after, p.reveal)
 	if d != nil {
 		p.env.Show(d, func() { fmt.Fprint(p.env.Stdout, d) })
@@ -90,7 +98,7 @@ func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
 	case before.exists:
 		after.Mode = before.Mode
 	default:
-		after.Mode, err = p.lastMode(ctx, put.Path)
+		after.Mode, err = LastMode(ctx, p.env, put.Path)
 		if err != nil {
 			return false, err
 		}
@@ -115,9 +123,9 @@ func (p Printer) newest(ctx context.Context, path string) (Side, error) {
 	return p.Stored(ctx, e)
 }
 
-// lastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.
-func (p Printer) lastMode(ctx context.Context, path string) (uint32, error) {
-	r, err := cli.Ask(ctx, p.env, p.env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 100})
+// LastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.
+func LastMode(ctx context.Context, env *cli.Env, path string) (uint32, error) {
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 100})
 	if err != nil && api.CodeOf(err) != api.CodeNotFound {
 		return 0, err
 	}

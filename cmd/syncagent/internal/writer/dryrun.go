@@ -9,15 +9,20 @@ import (
 // Plan notes a path that the command would write without --dry-run.
 func (w *Writer) Plan(path string) { w.planned.Add(path) }
 
+// CheckRights returns the error of a write to these paths that the policy would deny. It writes nothing.
+func (w *Writer) CheckRights(ctx context.Context, paths ...string) error {
+	ctx, cancel := w.env.WithShortTimeout(ctx)
+	defer cancel()
+	return w.agent.CheckWrite(ctx, paths)
+}
+
 // warnIfDenied tells a dry run that the real one would fail for lack of rights. It only warns, because a preview with a key that may
 // only read is right as it is.
 func (w *Writer) warnIfDenied(ctx context.Context) error {
 	defer w.planned.Close()
 	var paths []string
 	ask := func() error {
-		ctx, cancel := w.env.WithShortTimeout(ctx)
-		defer cancel()
-		err := w.agent.CheckWrite(ctx, paths)
+		err := w.CheckRights(ctx, paths...)
 		paths = nil
 		return err
 	}

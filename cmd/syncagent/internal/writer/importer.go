@@ -38,6 +38,7 @@ type ImportOptions struct {
 	Yes              bool     // delete them even if the directory is empty
 	DryRun           bool     // print the changes instead of writing them
 	Include, Exclude []string // patterns, as for a mirror
+	Mode             uint32   // of all values; 0: that of each file
 }
 
 // Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
@@ -66,6 +67,7 @@ type Importer struct {
 	remarks map[string][]string   // what was left out because nobody misses it
 
 	unwritten unwritten // only with --diff
+	sheltered bool      // a value came from a private place, so those that --diff shows as deleted may have, too
 }
 
 // incoming is a value of the input.
@@ -183,6 +185,11 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if v.Warning != "" {
 		i.bar.Clear()
 		i.env.Warn("%s", v.Warning)
+	}
+	i.sheltered = i.sheltered || v.Shelter != ""
+	if i.Mode != 0 {
+		v.Mode = &i.Mode
+		v.Chosen = true
 	}
 	if v.Link != "" {
 		return i.link(ctx, path, v)
@@ -403,7 +410,7 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	for _, path := range gone {
 		i.report.Deleted++
 		if i.Diff {
-			err = i.Printer(i.env).Delete(ctx, path)
+			err = i.Printer(i.env).Hiding(i.sheltered).Delete(ctx, path)
 		} else {
 			err = i.writer.Change(ctx, "delete", path, 0, DeleteOp(path))
 		}

@@ -19,7 +19,7 @@ import (
 func modeFor(v *convert.Value, old uint32) *uint32 {
 	mode := uint32(filemode.Of(v.File, 0))
 	switch {
-	case v.Mode != nil && v.File != 0: // an export
+	case v.Chosen, v.Mode != nil && v.File != 0: // the latter is an export
 		return v.Mode
 	case v.Secret && old == 0:
 		mode = 0o600
@@ -50,10 +50,16 @@ func withExecutable(mode uint32, executable bool) uint32 {
 	return mode
 }
 
+const becomesPublic = "values from a private file or directory will be public, so mirrors may let every user read them"
+
 // modeWarning returns what the user must know about the put of a file to a path, or nothing. Old and now are its modes before and after.
 func modeWarning(v *convert.Value, old, now uint32) string {
 	const readWrite = 0o066 // of group and others
 	switch {
+	case v.Chosen:
+		return ""
+	case v.Shelter != "" && (now == 0 || now&0o004 != 0):
+		return becomesPublic
 	case v.File == 0: // the input names the mode, or has none
 		return ""
 	case old != 0 && now&^old&readWrite != 0:
@@ -98,7 +104,9 @@ func (w modeWarnings) add(path string, v *convert.Value, old, now uint32) {
 		return
 	}
 	paths := w[text]
-	if old != now {
+	if text == becomesPublic {
+		path = fmt.Sprintf("%s (from %s)", path, v.Shelter)
+	} else if old != now {
 		path = fmt.Sprintf("%s (%04o to %04o)", path, old, now)
 	}
 	paths.add(path)
@@ -109,7 +117,9 @@ func (w modeWarnings) print(env *cli.Env) {
 	for _, text := range slices.Sorted(maps.Keys(w)) {
 		env.Warn("%s: %s", text, w[text])
 	}
-	if len(w) > 0 {
+	if w[becomesPublic].count > 0 {
+		env.Hint("`syncagent import --mode 0600` keeps them private")
+	} else if len(w) > 0 {
 		env.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")
 	}
 }
