@@ -21,7 +21,8 @@ type copyOptions struct {
 }
 
 const targetHelp = `TARGET is the new path; if it ends in a slash, the value keeps its name below it. With -r,
-PREFIX/a/b becomes TARGET/a/b.
+PREFIX/a/b becomes TARGET/a/b, with or without a slash. A target keeps its mode if the source has
+none, and a private target never gets a wider one.
 
 Without -f, nothing is written if a target has another value, mode or expiry (exit code 6).
 Nothing is written either if this host may not read all of the source, or still waits for some of it.`
@@ -76,6 +77,7 @@ func runCopy(ctx context.Context, env *cli.Env, args []string, o copyOptions) er
 		return err
 	}
 	t := transfer{copyOptions: o, env: env, writer: w, from: from, to: to}
+	t.explains = o.recursive && strings.HasSuffix(args[1], "/")
 	if err := t.run(ctx); err != nil {
 		return err
 	}
@@ -103,9 +105,9 @@ func (o copyOptions) places(source, target string) (from, to string, err error) 
 	return from, to, nil
 }
 
-// putLike returns a put without a value, with the mode and expiry of an entry.
+// putLike returns a put without a value, with the mode and expiry of an entry. Without a mode, the path keeps its own.
 func putLike(at string, e *apiv1.Entry) *apiv1.PutRequest {
-	put := &apiv1.PutRequest{Path: at, Mode: e.Mode, DefaultMode: e.Mode == nil}
+	put := &apiv1.PutRequest{Path: at, Mode: e.Mode}
 	if e.GetExpires() != nil {
 		put.Expiry = &apiv1.PutRequest_Expires{Expires: e.GetExpires()}
 	}

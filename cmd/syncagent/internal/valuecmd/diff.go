@@ -48,6 +48,9 @@ func runDiff(ctx context.Context, env *cli.Env, args []string, o valuediff.Optio
 	if err := record.CheckPath(path); err != nil {
 		return err
 	}
+	if len(args) == 2 && strings.ContainsAny(args[1], "/@") {
+		return notAVersion(path, args[1])
+	}
 	current, err := env.Newest(ctx, path)
 	if err != nil {
 		return err
@@ -83,6 +86,17 @@ func runDiff(ctx context.Context, env *cli.Env, args []string, o valuediff.Optio
 		env.Note("version %s does not differ from the current one", cli.ShortVersion(earlier.GetVersion()))
 	}
 	return nil
+}
+
+// notAVersion returns the error for a second argument that names another path or a file.
+func notAVersion(path, other string) error {
+	file, isFile := strings.CutPrefix(other, "@")
+	second := shell.Quote(file)
+	if !isFile && strings.HasPrefix(other, "/") {
+		second = "<(syncagent get " + second + ")"
+	}
+	return cli.Usagef("diff compares two versions of one path, not a path with another path or a file").
+		WithHint("to compare these two: syncagent get %s | diff -u - %s", shell.Quote(path), second)
 }
 
 // previous returns the version before the current one. If the path has no value, current is nil.

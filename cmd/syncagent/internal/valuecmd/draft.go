@@ -24,6 +24,7 @@ import (
 type draft struct {
 	dir, file string
 	original  [sha256.Size]byte // of the content before the editor ran
+	ends      lineEnds          // of that content
 	cutShort  bool              // a signal has ended the editor
 }
 
@@ -41,7 +42,7 @@ func newDraft(at string, fill func(io.Writer) error) (*draft, error) {
 	hash := sha256.New()
 	file, err := os.OpenFile(d.file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
-		err = cmp.Or(fill(io.MultiWriter(file, hash)), file.Close())
+		err = cmp.Or(fill(io.MultiWriter(file, hash, &d.ends)), file.Close())
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.remove())
@@ -102,6 +103,44 @@ func (d *draft) rescued() bool {
 	}
 	files, _ := os.ReadDir(d.dir) // what cannot be listed cannot be removed either
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() != filepath.Base(d.file) })
+}
+
+// lineEnds finds out how the lines of a text end.
+type lineEnds struct {
+	last     byte
+	lf, crlf bool // some line ends like this
+}
+
+func (e *lineEnds) Write(text []byte) (int, error) {
+	for _, b := range text {
+		if b == '\n' {
+			e.crlf = e.crlf || e.last == '\r'
+			e.lf = e.lf || e.last != '\r'
+		}
+		e.last = b
+	}
+	return len(text), nil
+}
+
+// dropAddedLineEnd removes the end of the last line if the value had none. Vim and nano add it unasked, which changes a password.
+func (d *draft) dropAddedLineEnd() error {
+	if d.ends.last == '\n' || d.empty() {
+		return nil
+	}
+	file, err := os.Open(d.file)
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // read only
+	var now lineEnds
+	size, err := io.Copy(&now, file)
+	switch {
+	case err != nil || now.last != '\n':
+		return err
+	case d.ends.crlf && !now.lf:
+		return os.Truncate(d.file, size-2)
+	}
+	return os.Truncate(d.file, size-1)
 }
 
 // changed reports whether the file may have another content than at the start.

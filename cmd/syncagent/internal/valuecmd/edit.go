@@ -1,6 +1,7 @@
 package valuecmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"io"
@@ -25,7 +26,8 @@ func Edit(env *cli.Env) *cobra.Command {
 		Use:   "edit PATH",
 		Short: "Change the value of a path in an editor",
 		Long: `Open the value of a path in $VISUAL, $EDITOR or vi, and write it back if it has changed. The
-value keeps its mode and expiry. A path without a value starts empty.
+value keeps its mode and expiry. A path without a value starts empty. If the value has no line
+feed at its end, the one that editors add is dropped.
 
 Nothing is written if the editor fails, leaves the file empty, or if this agent has received
 another value in the meantime (exit code 6). The error then names the file with your text.
@@ -53,6 +55,9 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if err != nil {
 		return err
 	}
+	if err := w.CheckRights(ctx, path); api.CodeOf(err) == api.CodeDenied { // other errors may pass while the user types
+		return err
+	}
 	editor, err := editorOf(env)
 	if err != nil {
 		return err
@@ -62,6 +67,9 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		return err
 	}
 	err = d.edit(ctx, editor)
+	if opened != nil {
+		err = cmp.Or(err, d.dropAddedLineEnd())
+	}
 
 	// An interrupt so far was meant for the editor.
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
 )
@@ -28,14 +30,16 @@ type transfer struct {
 	env      *cli.Env
 	writer   *writer.Writer
 	from, to string
+	explains bool // it has yet to say where the values go: cp(1) would keep the name of the source
 }
 
 // pair is a value and the path that it goes to.
 type pair struct {
-	source *apiv1.Entry
-	path   string
-	target *apiv1.Entry // what the path has, without the value; nil: nothing, or with force unknown
-	same   bool         // the target has the content, mode and expiry of the source
+	source  *apiv1.Entry
+	path    string
+	target  *apiv1.Entry // what the path has, without the value; nil: nothing, or with force unknown
+	same    bool         // the target has the content, mode and expiry that it would get
+	private uint32       // the mode that the path keeps, because that of the source would let more users in; 0: none
 }
 
 // Limits of the pairs that are compared at a time.
@@ -84,10 +88,19 @@ func (p *plan) add(op *apiv1.Op, expires time.Time) {
 // plan reads all sources and targets. It fails if the transfer is refused.
 func (t *transfer) plan(ctx context.Context) (plan, error) {
 	all, size, targets := plan{fits: true}, 0, newTargets()
+	var taken takenPaths
 	err := t.eachPair(ctx, func(p pair) error {
 		all.values++
+		t.explain(p)
+		if t.needsForce(p) {
+			taken.add(p.path)
+		}
 		targets.add(p.path, p.target == nil)
-		if p.widensMode() {
+		if p.private != 0 {
+			warning := fmt.Sprintf("%s keeps its private mode %04o, although %s has %04o; `syncagent put --mode` sets another",
+				p.path, p.private, p.source.GetPath(), p.source.GetMode())
+			all.warnings = append(all.warnings, warning)
+		} else if widens(p.target.GetMode(), p.source.GetMode()) {
 			warning := fmt.Sprintf("%s had the mode %04o, and gets the wider one of %s", p.path, p.target.GetMode(), p.source.GetPath())
 			all.warnings = append(all.warnings, warning)
 		}
@@ -110,10 +123,56 @@ func (t *transfer) plan(ctx context.Context) (plan, error) {
 	if err != nil {
 		return all, err
 	}
+	if taken.count > 0 {
+		return all, taken.refusal()
+	}
 	if all.values == 0 {
 		return all, t.nothingThere(ctx)
 	}
 	return all, targets.check(ctx, t.env, t.to)
+}
+
+// explain says once where the values go, by the example of the first.
+func (t *transfer) explain(p pair) {
+	if !t.explains {
+		return
+	}
+	t.explains = false
+	name := path.Base(t.from)
+	t.env.Note("with -r, %s becomes %s; to keep the name %s, give the target %s", p.source.GetPath(), p.path, name, record.Join(t.to, name))
+}
+
+func (t *transfer) needsForce(p pair) bool { return p.target != nil && !p.same && !t.force }
+
+// maxTaken is how many paths a refusal lists.
+const maxTaken = 1000
+
+// takenPaths are the targets that have another value.
+type takenPaths struct {
+	first []string
+	count int
+}
+
+func (p *takenPaths) add(path string) {
+	p.count++
+	if p.count <= maxTaken {
+		p.first = append(p.first, path)
+	}
+}
+
+func (p *takenPaths) refusal() error {
+	if p.count == 1 {
+		return existsAlready(p.first[0])
+	}
+	list := strings.Join(p.first, "\n")
+	if p.count > maxTaken {
+		list += fmt.Sprintf("\nand %d more", p.count-maxTaken)
+	}
+	return api.Errorf(api.CodePrecondition, "%s exists already, and %d more", p.first[0], p.count-1).WithHint("-f overwrites these:\n%s", list)
+}
+
+func existsAlready(path string) error {
+	return api.Errorf(api.CodePrecondition, "%s exists already", path).WithHint("-f overwrites it")
 }
 
 // write carries out a plan, in one write if it fits.
@@ -148,6 +207,8 @@ func (t *transfer) writeInParts(ctx context.Context) error {
 			copied.Add(p.expires().Format(time.RFC3339Nano) + " " + p.source.GetVersion() + " " + p.source.GetPath())
 		}
 		switch {
+		case t.needsForce(p): // written since the plan
+			return existsAlready(p.path)
 		case t.keeps(p):
 			return nil
 		case p.source.GetLarge():
@@ -194,6 +255,9 @@ func (t *transfer) keeps(p pair) bool { return p.same && (!t.move || p.source.Ge
 func (t *transfer) put(p pair) *apiv1.PutRequest {
 	put := putLike(p.path, p.source)
 	put.Value = p.source.GetValue()
+	if p.private != 0 {
+		put.Mode = &p.private
+	}
 	if !t.force {
 		put.IfAbsent, put.IfVersion = p.target == nil, p.target.GetVersion()
 	}
@@ -204,12 +268,26 @@ func deleteOf(path, version string) *apiv1.Op {
 	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, IfVersion: version}}}
 }
 
-// widensMode reports whether more users may read or write the target afterwards.
-func (p pair) widensMode() bool {
-	const usual, others = 0o644, 0o066
+// sharedBits let the group and others read or write.
+const sharedBits = 0o066
+
+// widens reports whether a mode lets more users read or write than the old one, and exposes whether that was private. 0 is no mode.
+func widens(old, mode uint32) bool  { return old != 0 && mode&^old&sharedBits != 0 }
+func exposes(old, mode uint32) bool { return old&0o004 == 0 && widens(old, mode) }
+
+// keepPrivate sets p.private. A path has its mode even after a delete.
+func (t *transfer) keepPrivate(ctx context.Context, p *pair) (err error) {
 	old := p.target.GetMode()
-	added := cmp.Or(p.source.GetMode(), usual) &^ old
-	return old != 0 && added&others != 0
+	if p.target == nil && p.source.GetMode()&sharedBits != 0 {
+		old, err = valuediff.LastMode(ctx, t.env, p.path)
+	}
+	if exposes(old, p.source.GetMode()) {
+		p.private = old
+	}
+	if code := api.CodeOf(err); code == api.CodeDenied || code == api.CodeNotArrived { // readTargets has judged that
+		return nil
+	}
+	return err
 }
 
 // expires returns when the source expires, and the zero time for never.
@@ -231,6 +309,9 @@ func (t *transfer) eachPair(ctx context.Context, fn func(pair) error) error {
 		}
 		for _, p := range page {
 			if err := cmp.Or(t.check(p), ctx.Err()); err != nil {
+				return err
+			}
+			if err := t.keepPrivate(ctx, &p); err != nil {
 				return err
 			}
 			if err := fn(p); err != nil {
@@ -313,18 +394,17 @@ func (t *transfer) readTargets(ctx context.Context, page []pair) error {
 	return err
 }
 
+// sameValue reports whether a copy of a would leave b as it is.
 func sameValue(a, b *apiv1.Entry) bool {
+	mode := a.Mode == nil || a.GetMode() == b.GetMode() || exposes(b.GetMode(), a.GetMode())
 	content := bytes.Equal(a.GetValue(), b.GetValue()) && bytes.Equal(a.GetLargeId(), b.GetLargeId())
-	return content && a.GetSize() == b.GetSize() && a.GetMode() == b.GetMode() && proto.Equal(a.GetExpires(), b.GetExpires())
+	return content && a.GetSize() == b.GetSize() && mode && proto.Equal(a.GetExpires(), b.GetExpires())
 }
 
 // check returns an error if a value may not go to its target.
 func (t *transfer) check(p pair) error {
-	switch {
-	case record.Covers(t.from, p.path):
+	if record.Covers(t.from, p.path) {
 		return cli.Usagef("cannot copy or move %s into itself: %s would become %s", t.from, p.source.GetPath(), p.path)
-	case p.target != nil && !p.same && !t.force:
-		return api.Errorf(api.CodePrecondition, "%s exists already", p.path).WithHint("-f overwrites it")
 	}
 	return nil
 }
