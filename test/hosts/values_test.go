@@ -67,6 +67,7 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 func TestComingFrom(t *testing.T) {
 	r := network(t, 2, 2)
 	r.read("docs/coming-from.md",
+		example{begins: "syncagent mirror /site /srv/site --dry-run", on: "web1"},
 		example{
 			begins: "mkdir -p /etc/systemd/system/app", on: "web2", before: application("app", "env >/run/started-with") + "web1: syncagent put /app/db/host one --wait all",
 			then: "web2: grep db_host=one /run/started-with\n" +
