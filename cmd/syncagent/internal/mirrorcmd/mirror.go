@@ -67,14 +67,18 @@ host in the policy.
 
 With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
 and deletes the paths of removed files. With --mode both, changes go both ways; of two
-conflicting changes the later one wins, and the other stays in the history.
+conflicting changes the later one wins, and the other stays in the history. At the first run,
+the store wins over the files that are there, which are kept aside for 30 days.
+
+A file that is there keeps its owner, group and mode, unless its value or a flag sets them.
 
 The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
 8 if some paths cannot be written as files, and 9 if values have not arrived on this host yet. It
 is 6 if more than half of the files (and more than 20) would be removed, or if files disappeared
 from the store without a known deletion. --dry-run prints what --once would do: write, remove,
-replace (a file of another tool), hold (a removal that needs confirmation), keep (a local
-change), skip (a path that cannot be a file), or put and delete (in the store).
+replace (a file of another tool, which is kept aside), hold (a removal that needs confirmation),
+keep (a local change), skip (a path that cannot be a file), or put and delete (in the store). It
+also names each change of a mode or owner.
 
 --include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
 "web/**" (from the top). Other files are left alone.
