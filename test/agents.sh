@@ -29,6 +29,7 @@ trap 'exit 143' TERM
 # Nothing from the caller's environment or home directory takes part.
 for variable in $(env | sed -n 's/^\(SYNCAGENT_[A-Z0-9_]*\)=.*/\1/p'); do unset "$variable"; done
 export HOME="$work" XDG_STATE_HOME="$work/state" XDG_CONFIG_HOME="$work/config" PATH="$bin:$PATH"
+umask 022 # triggers that a group may write are refused
 cd "$work"
 
 fail() {
