@@ -32,6 +32,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
@@ -163,6 +164,7 @@ type running struct {
 	api     *listen.Listeners
 	http    net.Listener // nil: api.http is empty
 
+	firstSync *firstsync.State // nil: this host was not new at its start
 	caughtUp  *mirrors.CatchUp
 	rollouts  *staging.Taken
 	renewals  *renewal.Table
@@ -231,13 +233,16 @@ func (r *running) openStore() error {
 	if t := r.invitation.Token; t != nil && t.PolicySerial > minSerial && !c.HasStore() {
 		minSerial, minHash = t.PolicySerial, t.PolicyHash
 	}
+	if err := r.openFirstSync(); err != nil {
+		return openError(err, c)
+	}
 	alarms := &alarm.Store{Alarms: a.alarms}
 	r.store, err = crdtstore.Open(crdtstore.Options{
 		Name: c.AgentName(), Invitation: r.invitation.Key, Connected: func(k record.PublicKey) bool { return r.node.Connected(k) },
 		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
 		History: time.Duration(c.Store.History), Deletes: time.Duration(c.Store.Deletes), MinFree: uint64(c.Store.MinFree), PeerOrigins: c.Limits.PeerOrigins,
-		BackupWait: backupWait,
-		Log:        a.log.With("part", "store"), Alarm: alarms.Set, OnDamage: alarms.RowsDamaged,
+		BackupWait: backupWait, FirstSync: r.firstSync,
+		Log: a.log.With("part", "store"), Alarm: alarms.Set, OnDamage: alarms.RowsDamaged,
 		// The store calls these while Run serves, when node is set.
 		OnCommit: func(blocks []record.Outgoing) {
 			for _, b := range blocks {
@@ -269,8 +274,8 @@ func (r *running) openNode() error {
 	o := p2p.Options{
 		Key: a.key, Network: a.network, Name: c.AgentName(), Version: a.options.Version,
 		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, PeersFile: c.PeersFile(),
-		PeerBytes: int64(c.Limits.PeerBytes),
-		Log:       a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.Set,
+		PeerBytes: int64(c.Limits.PeerBytes), FirstSync: r.firstSync,
+		Log: a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.Set,
 		// Members ask while Run serves, when mirrors is set.
 		Progress: func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress {
 			return r.responder().Progress(asker, of, want)
@@ -357,8 +362,15 @@ func (r *running) serveFront(ctx context.Context) error {
 	a := r.agent
 	r.takeFirstPolicy(ctx)
 	s := r.newServer(ctx)
-	a.ready.Store(true) // before the first request is answered
 	group, ctx := errgroup.WithContext(ctx)
+	voided := openVoided(r.config.DataDir, r.store, a.alarms, a.log)
+	group.Go(func() error {
+		r.concludeFirstSync(ctx, voided)
+		r.caughtUp.Run(ctx, r.membersToHear, r.node.Peers)
+		return nil
+	})
+	r.awaitFounding(ctx)
+	a.ready.Store(true) // before the first request is answered
 	group.Go(func() error {
 		if a.options.API != nil {
 			return s.ServeOwn(ctx, a.options.API)
@@ -374,10 +386,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	if r.http != nil {
 		group.Go(func() error { return s.ServePlain(ctx, r.http) })
 	}
-	group.Go(func() error {
-		r.caughtUp.Run(ctx, r.membersToHear, r.node.Peers)
-		return nil
-	})
+	group.Go(func() error { return repeat(ctx, guardInterval, voided.look) })
 	group.Go(func() error { return r.mirrors.Run(ctx) })
 	group.Go(func() error { return r.indexes.Run(ctx) })
 	group.Go(func() error { return r.responder().HandOverWithdrawn(ctx) })
@@ -400,11 +409,14 @@ func (r *running) serveFront(ctx context.Context) error {
 	for _, warning := range config.Warnings(r.config.File) {
 		a.log.Warn("a setting has no effect", "warning", warning.String())
 	}
-	host.Notify("READY=1")
 	a.log.Info("agent ready", "name", r.config.AgentName(), "peer_id", record.KeyOf(a.key).String(), "network", a.network.String(),
 		"version", a.options.Version, "socket", r.config.API.Socket, "listen", r.node.Addrs(), "tls", tlsAddr)
 	if a.options.OnReady != nil {
 		a.options.OnReady()
+	}
+	r.awaitFirstSync(ctx)
+	if ctx.Err() == nil {
+		host.Notify("READY=1")
 	}
 	return group.Wait()
 }
@@ -430,7 +442,7 @@ func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
 		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
-		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet}
+		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet, Joining: r.joining}
 }
 
 func (r *running) ownStore() staging.Store {

@@ -15,7 +15,7 @@ import (
 // leaveWait is how long a stop waits for other hosts.
 const leaveWait = 3 * time.Second
 
-// joinWait is how long a new host of a fleet asks the bootstrap hosts before it begins alone.
+// joinWait is how long a new host of a fleet asks the bootstrap hosts before it takes the first policy.
 const joinWait = 3 * time.Second
 
 // readInvitation reads the invitation of this host. A member needs none, so its file may be gone.
@@ -35,7 +35,8 @@ func (r *running) readInvitation() (err error) {
 }
 
 // beginWith takes the first policy. A host that has a permanent invitation of that text asks the other hosts first, because the
-// invitation may have been withdrawn since. If nobody admits or refuses it, it admits itself: the others may not have started yet.
+// invitation may have been withdrawn since. If nobody admits or refuses it, it admits itself, so that it can take writes
+// and meet other new hosts. It stays new until its first sync.
 func (r *running) beginWith(ctx context.Context, text []byte) error {
 	first, err := acl.ParseSigned(text)
 	if err != nil || r.invitation.Key == nil || first.File.HasKey(record.KeyOf(r.agent.key)) {
@@ -61,9 +62,12 @@ func (r *running) beginWith(ctx context.Context, text []byte) error {
 	return r.store.SetPolicy(ctx, text)
 }
 
-// unmet reports whether this host came by an invitation, and has yet to learn who else is in its network: it has just joined, or began
-// alone. The members of its policy are then not all that there are.
+// unmet reports whether this host has yet to learn who else is in its network: it is new, or has founded the network alone. The members
+// of its policy are then not all that there are.
 func (r *running) unmet() bool {
+	if r.firstSync.Pending() {
+		return true
+	}
 	return r.store.Policy().Invited(record.KeyOf(r.agent.key)) && !r.store.EverSynced() && !r.node.BootstrapIsSelf()
 }
 

@@ -102,6 +102,8 @@ func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head Backup
 	switch {
 	case n.policy == nil:
 		return head, ErrNoPolicy
+	case n.unsynced:
+		return head, &UnknownError{Path: "/", Reason: NotSynced}
 	case !n.policy.Member(reader):
 		return head, fmt.Errorf("back up as %s, which may not replicate: %w", reader, ErrDenied)
 	}

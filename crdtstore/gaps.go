@@ -21,6 +21,7 @@ type Gaps struct {
 	Outdated    int64 // paths that show an older value, because their newest version has not arrived
 	HistoryGone bool  // paths that were deleted since GapQuery.Since may be forgotten
 	Lost        int64 // paths whose newest version was given up, and has a retired author; the list counts as complete without it
+	NotSynced   bool  // the agent is new, so any path may be missing. NotArrived is then at least 1
 }
 
 // GapQuery describes a list.
@@ -41,6 +42,9 @@ const fewPaths = 10_000
 // Gaps says whether a list is complete. That costs nothing if the agent may read the prefixes and waits for no value. Otherwise it may
 // take a pass over all slots, which ends with ctx.
 func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
+	if n.unsynced {
+		return n.gapsOfNewAgent(q)
+	}
 	c := gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, except: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
 	c.rules = n.lookupRules(&c.failed)
 	c.gaps.HistoryGone = !q.Since.IsZero() && n.compactedSince(q.Since).forgotDeletes(n.s.loop.Deletes)

@@ -21,6 +21,7 @@ const (
 	Known       = view.Known       // no reason: the agent can tell
 	NotReadable = view.NotReadable // the policy hides the path from this agent
 	NotArrived  = view.NotArrived  // the newest version, or another part of its write, is still being fetched
+	NotSynced   = view.NotSynced   // the agent is new, and lacks even the blocks
 )
 
 // Lookup is what a path holds on a host with all rights and every value whose write is known here. There are three answers: present,
@@ -75,6 +76,7 @@ func (n *Snapshot) lookupRules(failed *error) *view.Rules {
 	rules := n.viewRules(failed)
 	nobodyHas := n.s.loop.Unobtainable(n.policy)
 	rules.Unobtainable = func(s *view.Slot) bool { return n.lost(s) || nobodyHas(s) }
+	rules.Unsynced = n.unsynced
 	return rules
 }
 
@@ -102,7 +104,7 @@ func (n *Snapshot) ended(s *view.Slot) (bool, error) {
 // UnknownModes returns those of some paths whose mode this agent cannot know: a put would keep that of a version which the agent may
 // not read, or which has not arrived.
 func (s *Store) UnknownModes(paths []string) (unknown []string, err error) {
-	if policy := s.Policy(); s.settled() && !s.loop.Stats().Judging {
+	if policy := s.Policy(); s.settled() && !s.loop.Stats().Judging && !s.Unsynced() {
 		paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return policy.MayReadPath(s.self, path) })
 	}
 	if len(paths) == 0 {
@@ -140,7 +142,7 @@ func (n *Snapshot) knowsMode(path string) (bool, error) {
 			return err == nil, nil //nolint:nilerr // the mode of a damaged entry is unknown
 		}
 	}
-	return true, nil
+	return !n.unsynced, nil
 }
 
 // settled reports whether this agent waits for no value.

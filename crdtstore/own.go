@@ -15,6 +15,11 @@ import (
 // OwnWrites calls fn for the writes that this host made or relayed, the last first, until fn returns false. It gives the path, version
 // and entry ID of each value that counts and is still held here; a write without such values is left out.
 func (s *Store) OwnWrites(ctx context.Context, fn func(values []Item) (more bool)) error {
+	return s.ownWrites(ctx, true, fn)
+}
+
+// ownWrites is OwnWrites for the values that the policy allows, or for the others.
+func (s *Store) ownWrites(ctx context.Context, allowed bool, fn func(values []Item) (more bool)) error {
 	n, err := s.Snapshot()
 	if err != nil {
 		return err
@@ -35,7 +40,7 @@ func (s *Store) OwnWrites(ctx context.Context, fn func(values []Item) (more bool
 				return false, err
 			}
 			for _, w := range slices.Backward(b.Writes) {
-				values, err := n.heldValues(w)
+				values, err := n.heldValues(w, allowed)
 				if err != nil {
 					return false, err
 				}
@@ -53,8 +58,8 @@ func (s *Store) OwnWrites(ctx context.Context, fn func(values []Item) (more bool
 	return nil
 }
 
-// heldValues returns the values of a write that this host could send to others.
-func (n *Snapshot) heldValues(w *record.Write) (values []Item, err error) {
+// heldValues returns the values of a write that this host holds: those that the policy allows, or the others.
+func (n *Snapshot) heldValues(w *record.Write, allowed bool) (values []Item, err error) {
 	id, policy := w.ID(), n.s.Policy()
 	for i := range w.Slots {
 		v := record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
@@ -62,7 +67,7 @@ func (n *Snapshot) heldValues(w *record.Write) (values []Item, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if sl == nil || !sl.Intact() || !policy.Allowed(sl.Author, sl.Tags, v) {
+		if sl == nil || !sl.Intact() || policy.Allowed(sl.Author, sl.Tags, v) != allowed {
 			continue
 		}
 		switch err := sl.Load(n.read); {

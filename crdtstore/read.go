@@ -25,6 +25,7 @@ type Snapshot struct {
 	judge    bool // the rows are being judged again, after a change of policy or a reset of the clock: do not rely on them
 	synced   bool // what it shows is known to survive a power cut
 	settled  bool // nothing was missing when it was taken
+	unsynced bool // the first sync had not ended
 	now      int64
 	near     *contents.Frames // of a list, whose entries lie near each other; nil: there is none
 }
@@ -33,9 +34,10 @@ type Snapshot struct {
 func (s *Store) Snapshot() (*Snapshot, error) {
 	reported := s.loop.Reported()
 	settled := s.settled()
+	unsynced := s.Unsynced()
 	// The view comes before the policy, so that no row is judged by an older one than its own.
 	v := s.kv.View()
-	n := &Snapshot{s: s, view: v, now: s.clock.Milli(), settled: settled && s.settled()}
+	n := &Snapshot{s: s, view: v, now: s.clock.Milli(), settled: settled && s.settled(), unsynced: unsynced}
 	f := s.loop.InForce()
 	if f != nil {
 		n.policy = f.Policy

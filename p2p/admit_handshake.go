@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/sec"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/nethost"
 )
@@ -33,7 +34,7 @@ import (
 //	stranger  length(u8) name
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
-//	member    size(u32) block                         only to a host that is a member for it now, and not from earlier releases
+//	member    size(u32) block                         only to a host that is a member for it now, unless it is new itself; not from earlier releases
 //	member    size(u32) time(u64)                     instead, if it did not take the block: its agent time in ms; not from earlier releases
 
 const (
@@ -67,8 +68,14 @@ type handshaker struct {
 	waiting *waitingHosts
 	replica Replica
 
+	firstSync   *firstsync.State
 	refuserBase atomic.Pointer[time.Time]
+	sought      atomic.Bool // see isSought
 }
+
+// isSought reports whether this host has turned out to be at a bootstrap address: it has reached itself, or a member of its policy has
+// come for a handshake.
+func (h *handshaker) isSought() bool { return h.sought.Load() }
 
 // refuserClock returns the session.clockBase of the last member that refused this host's invitation, or nil.
 func (h *handshaker) refuserClock() *time.Time { return h.refuserBase.Load() }
@@ -78,6 +85,9 @@ func (h *handshaker) connect(ctx context.Context, place string) (s sec.SecureCon
 	s, err = h.tcp.Secured(ctx, h.me.key, place, nethost.ProtoStranger)
 	if err != nil {
 		return nil, nil, err
+	}
+	if s.RemotePeer() == h.me.id {
+		h.sought.Store(true)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) }) // Close would race the deadline for the error
 	return s, func() { stop(); _ = s.Close() }, nil
@@ -92,6 +102,11 @@ func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
 	if err != nil {
 		return err
 	}
+	defer func() {
+		if h.gate.IsMember(s.RemotePeer()) {
+			h.sought.Store(true)
+		}
+	}()
 	name, err := readName(s)
 	if err != nil {
 		return err
@@ -105,13 +120,21 @@ func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
 		return err
 	}
 	block, err := h.readPolicy(ctx, s)
+	var refusal error
 	if len(block) > 0 && h.replica.Rights().Serial() > 0 { // without a policy, this host can neither admit nor refuse
-		if refusal := h.replica.Admit(ctx, key, block); refusal != nil {
-			return errors.Join(err, h.writePolicy(s, []byte(refusal.Error())), h.writeTime(s))
-		}
+		refusal = h.replica.Admit(ctx, key, block)
+	}
+	ofOtherNetwork := errors.Is(refusal, record.ErrFormat)
+	if ofOtherNetwork || err == nil && len(block) == 0 {
+		h.waiting.noteUninvited(key)
+	}
+	if ofOtherNetwork || refusal != nil && !h.isNew() { // the policy of a new host may be older than the invitation
+		return errors.Join(err, h.writePolicy(s, []byte(refusal.Error())), h.writeTime(s))
 	}
 	return errors.Join(err, h.writePolicy(s, nil), h.writeProof(ctx, s))
 }
+
+func (h *handshaker) isNew() bool { return h.firstSync.Stage() != firstsync.Synced }
 
 // writeTime sends agent time to a host that was refused. It has no other way to learn that its clock is wrong.
 func (h *handshaker) writeTime(w io.Writer) error {
@@ -126,9 +149,10 @@ func (h *handshaker) readTime(r io.Reader) {
 	}
 }
 
-// writeProof sends the first block of this host to a member, if it has one.
+// writeProof sends the first block of this host to a member, if it has one. A new host cannot know who is one, and sends it to
+// all: that lets a member admit a bootstrap host that was reinstalled. The block has no secret, and serves only with the key of this host.
 func (h *handshaker) writeProof(ctx context.Context, s sec.SecureConn) error {
-	if h.gate.role(s.RemotePeer()) != member {
+	if h.gate.role(s.RemotePeer()) != member && !h.isNew() {
 		return nil
 	}
 	block, err := h.replica.FirstBlock(ctx)

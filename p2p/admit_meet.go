@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/crdtstore/record"
@@ -17,8 +18,9 @@ import (
 	"syncagent/p2p/internal/nethost"
 )
 
-// A network with a permanent invitation needs no founder: a host that reaches nobody takes the first policy, and admits itself. So
-// several parts may form, whose hosts are strangers to each other. One handshake between two of them admits each to the other's part,
+// A network with a permanent invitation needs no founder: a host that reaches nobody takes the first policy, and admits itself. Any
+// bootstrap host may found the network (admit_found.go). So several parts may form,
+// whose hosts are strangers to each other. One handshake between two of them admits each to the other's part,
 // and sync brings the admissions of all the rest. Every part has a host at a bootstrap address, so members look there.
 
 const (
@@ -44,8 +46,9 @@ func (n *Node) Join(ctx context.Context) (refused bool) {
 type meeting struct {
 	delay   time.Duration
 	next    time.Time
-	refusal string // by a host there, at the last look
-	members int    // that this host knew then
+	refusal string  // by a host there, at the last look
+	members int     // that this host knew then
+	peer    peer.ID // that the dialer had found there then
 }
 
 // schedule sets the time of the next look.
@@ -58,9 +61,10 @@ func (m *meeting) schedule(answered bool, now time.Time) {
 	m.next = now.Add(m.delay)
 }
 
-// due reports whether to look again. A refusal may be over as soon as this host learns of another member.
-func (m *meeting) due(now time.Time, members int) bool {
-	return !now.Before(m.next) || m.refusal != "" && members != m.members
+// due reports whether to look again. A refusal may be over as soon as this host learns of another member. Another peer at the
+// address may be a host that was reinstalled, and has to be met before it founds a network.
+func (m *meeting) due(now time.Time, members int, found peer.ID) bool {
+	return !now.Before(m.next) || found != m.peer || m.refusal != "" && members != m.members
 }
 
 // meetLoop looks for other parts of the network, and raises an alarm about one that refuses this host.
@@ -78,8 +82,9 @@ func (ad *admission) meetLoop(ctx context.Context) {
 			}
 			m := cmp.Or(meetings[t.Text], &meeting{})
 			present[t.Text] = m
-			if m.due(time.Now(), members) {
+			if m.due(time.Now(), members, t.Peer()) {
 				m.members = members
+				m.peer = t.Peer()
 				looking.Go(func() { ad.meetAt(ctx, t, m) })
 			}
 		}
@@ -124,7 +129,9 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	outcomes := make([]error, len(places))
 	var asking sync.WaitGroup
 	for i, place := range places {
-		asking.Go(func() { outcomes[i] = ad.meet(ctx, t, place) })
+		if !ad.gate.IsMember(ad.dialer.ConnectedAt(place)) {
+			asking.Go(func() { _, outcomes[i] = ad.meet(ctx, t, place) })
+		}
 	}
 	asking.Wait()
 	answers := 0
@@ -144,10 +151,15 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 
 // meet makes the handshake of strangers with the host at one IP address and port, unless that is a connected member. Then it connects:
 // the dialer has no address of that host yet, and is content with any one host behind a name.
-func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) error {
+// It returns who has answered, also with an error.
+func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) (peer.ID, error) {
+	at, err := peeraddr.ParseBootstrap(place)
+	if err != nil {
+		return "", err
+	}
 	s, hangUp, err := ad.handshaker.connect(ctx, place)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer hangUp()
 	id := s.RemotePeer()
@@ -155,15 +167,17 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 	unwanted := t.ID != "" && id != t.ID
 	alreadyMet := key == ad.self || ad.sessions.hasMember(key)
 	if err != nil || unwanted || alreadyMet {
-		return err
+		return id, err
 	}
-	if err := ad.handshaker.asStranger(ctx, s); err != nil || !ad.replica.Rights().Member(key) {
-		return err
+	wasMember := ad.gate.IsMember(id)
+	if err := ad.handshaker.asStranger(ctx, s); err != nil || !ad.gate.IsMember(id) {
+		return id, err
 	}
-	at, err := peeraddr.ParseBootstrap(place)
-	if err != nil {
-		return err
+	if !wasMember && !ad.handshaker.isNew() { // only now may it have the policy, without which it may take this host for a stranger
+		if err := ad.handshakeWith(ctx, id, at.Addr); err != nil {
+			return id, err
+		}
 	}
 	ad.gate.resetHangUps(id)
-	return ad.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
+	return id, ad.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
 }

@@ -32,7 +32,8 @@ type waitingHosts struct {
 
 type waitingHost struct {
 	Waiting
-	last time.Time
+	last      time.Time
+	uninvited bool // its handshake has shown no invitation to this network
 }
 
 func newWaitingHosts() *waitingHosts { return &waitingHosts{all: map[record.PublicKey]*waitingHost{}} }
@@ -53,6 +54,29 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.
 	}
 	one.Name, one.Addr, one.last = cmp.Or(name, one.Name), addr, now
 	return one.Since
+}
+
+// noteUninvited notes that the handshake of a host has shown no invitation to this network.
+func (w *waitingHosts) noteUninvited(key record.PublicKey) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if one := w.all[key]; one != nil {
+		one.uninvited = true
+	}
+}
+
+// callers returns the hosts that may be members of a network, and have called within a time. For one that has called for long, the
+// time is longer, since it calls less often. One without an invitation counts only at first: a member would have sent its policy by then.
+func (w *waitingHosts) callers(within time.Duration) (hosts []Waiting) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, one := range w.all {
+		stillCalls := time.Since(one.last) < max(within, one.last.Sub(one.Since)/4)
+		if stillCalls && (!one.uninvited || time.Since(one.Since) < within) {
+			hosts = append(hosts, one.Waiting)
+		}
+	}
+	return hosts
 }
 
 func (w *waitingHosts) expire(now time.Time) {

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
@@ -79,6 +80,8 @@ type Options struct {
 	Report func(asker record.PublicKey) []byte
 	// Answer is Report for a question of Node.Ask; nil ignores questions. It may wait for a quarter of a second.
 	Answer func(asker record.PublicKey, question []byte) []byte
+	// FirstSync is that of a new host, which the node advances; nil: this host is not new.
+	FirstSync *firstsync.State
 	// QUIC are more options for its sockets, for tests that put a network in memory below the host.
 	QUIC []quicreuse.Option
 	// DialTCP and ListenTCP do the same for TCP, which also carries probes and the handshake of strangers. Set both or none.
@@ -131,6 +134,7 @@ type Node struct {
 	log         *slog.Logger
 
 	life     *lifetime
+	stages   stages
 	sessions *sessionTable
 	routes   *routeTable
 	waiting  *waitingHosts
@@ -146,6 +150,7 @@ type Node struct {
 	streams     *streams
 	copyGuard   *copyGuard
 	admission   *admission
+	founder     *founder
 	policies    *policyExchange
 	querier     *querier
 	answerer    *answerer
@@ -256,6 +261,7 @@ func (n *Node) SetBootstrap(addrs []string) error {
 		return err
 	}
 	n.gate.setBootstrap(targets)
+	n.founder.noteBootstrap(len(targets) < len(addrs) || len(addrs) == 0)
 	n.dialer.Wake()
 	n.rolesChanged.Notify()
 	return nil
@@ -296,6 +302,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
+		n.founder.run,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}
@@ -368,6 +375,7 @@ func (n *Node) Paused() bool { return n.gate.Paused() }
 // connections of peers that lost their membership, and notifies the others.
 func (n *Node) PolicyChanged() {
 	n.policies.noteChange()
+	n.founder.lookAgain()
 	n.rolesChanged.Notify()
 }
 

@@ -39,10 +39,11 @@ func assemble(o Options, me identity) (*Node, error) {
 		limits:       limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
 		rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
 	}
+	n.stages = stages{own: o.FirstSync, sessions: sessions, wakeSyncer: pause.NewSignal(), log: log}
 
 	// The connections.
 	n.gate = newGater(me, replica, n.limits, waiting, lines)
-	n.handshaker = &handshaker{me: me, tcp: o.tcp(), life: life, gate: n.gate, waiting: waiting, replica: replica}
+	n.handshaker = &handshaker{me: me, tcp: o.tcp(), life: life, gate: n.gate, waiting: waiting, firstSync: o.FirstSync, replica: replica}
 	var libp2pMetrics prometheus.Registerer
 	if o.Libp2pMetrics {
 		libp2pMetrics = o.Registerer
@@ -64,11 +65,13 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
 		replica: replica, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
 	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, gate: n.gate, meter: n.meter,
-		addrs: n.addrs, replica: replica, log: log}
+		addrs: n.addrs, stages: n.stages, replica: replica, log: log}
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
 		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
 	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,
 		book: book, replica: replica, alarm: o.Alarm, log: log}
+	n.founder = &founder{self: me.public, stages: n.stages, admission: n.admission, gate: n.gate, sessions: sessions,
+		handshaker: n.handshaker, waiting: waiting, dialer: n.dialer, net: n.host.Network(), log: log, wake: pause.NewSignal()}
 
 	// The work on them.
 	open, seen, syncs := n.streams.open, newSeenBlocks(), new(flow.Lane)
@@ -79,7 +82,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,
-		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log, wake: pause.NewSignal(), past: newPastDigests()}
+		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
 	n.broadcaster = &broadcaster{me: me, connections: o.Connections, sessions: sessions, open: open,
 		echoesWithin: n.querier.echoesWithin, syncer: n.syncer, seen: seen, gate: n.gate, meter: n.meter, replica: replica,
 		stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}

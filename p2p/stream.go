@@ -14,6 +14,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -34,6 +35,7 @@ type streams struct {
 	gate    *gater
 	meter   *meter
 	addrs   *addrExchange
+	stages  stages
 	replica Replica
 	log     *slog.Logger
 }
@@ -53,7 +55,7 @@ func (ss *streams) accept(ctx context.Context, s *session, st codec.Stream, prot
 	if err := ss.readHello(s, f); err != nil {
 		return err
 	}
-	if err := f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode()); err != nil {
+	if err := ss.sayHello(f, proto); err != nil {
 		return err
 	}
 	return serve(ctx, s, f)
@@ -92,7 +94,7 @@ func (ss *streams) open(ctx context.Context, s *session, proto protocol.ID) (f *
 		_ = st.Close() // what was written is still sent
 	}
 	f = codec.NewConn(s.line.Patient(st), ss.meter.takeFrame(ctx, s))
-	err = f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode())
+	err = ss.sayHello(f, proto)
 	if err != nil {
 		done(err)
 		return nil, nil, fmt.Errorf("say hello on %s: %w", proto, err)
@@ -136,6 +138,13 @@ func (s *lazyStream) Close() error {
 	return s.named.Close()
 }
 
+func (ss *streams) sayHello(f *codec.Conn, proto protocol.ID) error {
+	if _, err := ss.stages.send(f, firstsync.Synced); err != nil {
+		return err
+	}
+	return f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode())
+}
+
 func (ss *streams) hello(withRecord bool) *codec.Hello {
 	h := &codec.Hello{Network: ss.me.network, Format: record.LastFormat, Milli: agentMilli(ss.replica),
 		Incarnation: ss.replica.Incarnation(), Version: ss.me.version, Name: ss.me.name}
@@ -147,8 +156,12 @@ func (ss *streams) hello(withRecord bool) *codec.Hello {
 
 // readHello waits for the peer's hello and notes what it says.
 func (ss *streams) readHello(s *session, f *codec.Conn) error {
+	stage := firstsync.Synced
 	for range 8 { // unknown frames may come before it, but not without end
 		kind, payload, err := f.Read(limits.Hello)
+		if err == nil && kind == codec.FrameStage {
+			stage, err = parseStage(payload)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -167,6 +180,7 @@ func (ss *streams) readHello(s *session, f *codec.Conn) error {
 			return fmt.Errorf("peer belongs to network %s", h.Network)
 		}
 		ss.noteHello(s, h)
+		ss.stages.note(s, stage)
 		return nil
 	}
 	return codec.Invalidf("no hello")
@@ -181,6 +195,9 @@ func (ss *streams) noteHello(s *session, h *codec.Hello) {
 	signed := h.Record
 	h.Record = nil
 	s.mu.Lock()
+	if s.hello != nil && s.hello.Incarnation != h.Incarnation { // it has returned with another store before its old connection ended
+		s.stage = firstsync.Unknown
+	}
 	s.hello = h
 	s.mu.Unlock()
 	if s.role != member {

@@ -11,6 +11,8 @@ import (
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/firstsync"
+	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
@@ -65,6 +67,7 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 		}
 		r.missing = nil // more than a gap is missing: in ascending height nothing has to be parked
 	}
+	isFirst := sy.stages.isNew() && s.peerStage() == firstsync.Synced // before the question: it may get there while it answers
 	for _, part := range codec.EncodeVector(sy.replica.Vector(s.key)) {
 		if err := f.Write(codec.FrameVector, part); err != nil {
 			return r, err
@@ -85,10 +88,34 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 	if len(r.missing) == 0 {
 		sy.replica.CaughtUp(began)
 	}
+	if isFirst {
+		if err := sy.endFirstSync(ctx, s, &r); err != nil {
+			return r, err
+		}
+	}
 	if r.blocks > 0 || r.note.Digest == sy.replica.BlockDigest() || s.knowsFormat1Only() {
 		return r, nil
 	}
 	return r, sy.compareHeads(ctx, s, f, &r)
+}
+
+// endFirstSync ends the time in which this host is new, once it also has the policy of the peer. An older one may not allow the writes
+// that have come.
+func (sy *syncer) endFirstSync(ctx context.Context, s *session, r *synced) error {
+	if len(r.missing) > 0 {
+		return errors.New("blocks are missing")
+	}
+	ctx, cancel := context.WithTimeout(ctx, policyWait)
+	defer cancel()
+	for sy.replica.Rights().Serial() < r.note.Serial {
+		if !pause.For(ctx, openPoll) {
+			return errors.New("the peer has a newer policy")
+		}
+	}
+	if sy.stages.arrive(firstsync.Joining) {
+		sy.log.Info("first sync done", "peer", s.id, "name", sy.replica.Rights().Alias(s.key))
+	}
+	return nil
 }
 
 // askMissing asks for blocks by digest, and for those that the answers name, until nothing is missing or the rounds are

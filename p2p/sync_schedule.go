@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
@@ -50,6 +51,7 @@ type syncer struct {
 	seen     *seenBlocks
 	gate     *gater
 	meter    *meter
+	stages   stages
 	replica  Replica
 	stats    *counters
 	alarm    alarmFunc
@@ -205,6 +207,9 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 	for _, s := range among {
 		s.mu.Lock()
 		ready, due := s.readyAt(now, sy.holdsAllOf, sy.quietFor())
+		if sy.stages.isNew() && s.stage == firstsync.Synced && !s.syncing { // also if it has the same blocks
+			ready, due = s.syncRetry.after, true
+		}
 		last := s.lastStart
 		s.mu.Unlock()
 		switch {

@@ -122,7 +122,7 @@ func (g *Replication) isolation(members []p2p.PeerStatus, now time.Time) string 
 		return ""
 	}
 	if len(members) == 0 {
-		return "this host began alone, and has reached no host under bootstrap since " + api.UTC(g.reached)
+		return "this host is alone, and has reached no host under bootstrap since " + api.UTC(g.reached)
 	}
 	message := "no other member has been reached since " + api.UTC(g.reached)
 	if i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return p.DialError != "" }); i >= 0 {

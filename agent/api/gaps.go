@@ -5,11 +5,12 @@ import (
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/firstsync"
 )
 
 // IncompleteError returns an error unless the list of a prefix has the newest version of every path.
 func IncompleteError(prefix string, gaps *apiv1.Gaps) error {
-	return cmp.Or(HiddenError(prefix, gaps), NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated()))
+	return cmp.Or(HiddenError(prefix, gaps), AwaitedError(prefix, gaps, true))
 }
 
 // HiddenError returns an error if the policy may hide paths from the list of a prefix. Gaps may be nil: older agents send none.
@@ -24,6 +25,18 @@ func HiddenError(prefix string, gaps *apiv1.Gaps) error {
 			WithHint("run it on a host that may read all of %s (%s), or name a prefix further down", prefix, readers)
 	}
 	return nil
+}
+
+// AwaitedError returns an error if the list of a prefix lacks paths that have not arrived. With values, it also does so if a path shows an
+// older value.
+func AwaitedError(prefix string, gaps *apiv1.Gaps, values bool) error {
+	switch {
+	case gaps.GetNotSynced():
+		return Errorf(CodeNotArrived, "cannot tell what %s holds: %s", prefix, firstsync.Cause).WithHint("%s", firstsync.Hint)
+	case values:
+		return NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated())
+	}
+	return NotArrivedError(prefix, gaps.GetNotArrived())
 }
 
 // NotArrivedError returns an error if a number of paths at or below a prefix wait for their newest version.

@@ -81,6 +81,8 @@ func (d *diagnosis) state(s *apiv1.StatusResponse) {
 	switch {
 	case !s.GetReady():
 		d.fail("agent", "its log says what it waits for", "%s does not serve: it is starting or stopping", s.GetName())
+	case s.GetNotSynced() && s.GetPolicySerial() > 0: // without a policy it has an alarm
+		d.fail("agent", strings.Join(s.GetJoining(), "; "), "%s is new, and has not finished its first sync", s.GetName())
 	case s.GetVersion() != d.version:
 		d.warn("agent", "restart the agent to run the installed version", "%s runs version %s, this program is %s", s.GetName(), s.GetVersion(), d.version)
 	default:

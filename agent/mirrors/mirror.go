@@ -41,6 +41,7 @@ type Mirror struct {
 	shareOutput bool
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
+	source      *Source   // nil: its values come from something else
 	disk        stall.Probe[fileState]
 
 	madeOf recipe                // in the agent
@@ -85,12 +86,15 @@ type Setup struct {
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
 func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
+	var ofAgent *Source
 	if plain, ok := src.(Source); ok {
 		plain.log = s.Log
 		src = plain
+		ofAgent = &plain
 	}
 	one, o, err := build(mc, s, "mirror")
 	if err == nil {
+		one.source = ofAgent
 		one.Mirror, err = mirror.New(src, o)
 	}
 	return one, err
@@ -106,11 +110,14 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	if !s.Once {
 		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
+	var ofAgent *Source
 	if plain, ok := store.(Source); ok {
+		ofAgent = &plain
 		store = &cachingSource{Source: plain}
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
+		one.source = ofAgent
 		if !s.Once && !tc.StrictExpiry {
 			source.Keep = askAgent(one.ask)
 		}

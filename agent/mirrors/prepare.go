@@ -42,6 +42,9 @@ func prepareBy(c *client.Client) preparer {
 // await implements mirror.Options.Await. An edit from before may be older than what others wrote, and a template must not be rendered
 // from half a store. Nor must the first fill of a directory with waves, which waits for no other host, be a part of the store.
 func (one *Mirror) await(ctx context.Context) error {
+	if one.source != nil {
+		one.source.awaitFirstSync(ctx, one.log)
+	}
 	if steps, _ := one.Waves(); one.mode != string(mirror.ModeBoth) && one.template == nil && len(steps) == 0 {
 		return nil
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/sync/mirror"
 )
@@ -56,4 +58,20 @@ func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
 		}
 	}
 	return nil
+}
+
+// awaitFirstSync returns when the agent is not new any more. Until then it holds each list open for a moment, and refuses it. Other
+// errors are left to the calls that follow.
+func (s Source) awaitFirstSync(ctx context.Context, log *slog.Logger) {
+	said := log == nil || s.direct != nil // the agent says it for all its mirrors
+	for ctx.Err() == nil {
+		_, err := s.gaps(ctx, &apiv1.ListRequest{Paths: []string{"/first-sync"}}) // any path will do
+		if codeOf(err) != api.CodeNotArrived {
+			return
+		}
+		if !said {
+			said = true
+			log.Info("the files stay as they are until this host has finished its first sync")
+		}
+	}
 }

@@ -154,6 +154,10 @@ func (s *service) status() *apiv1.StatusResponse {
 		Peers:           s.Options.Peers.Peers(),
 		Paused:          s.Options.Peers.Paused(),
 		Indexes:         s.Indexes.Status(),
+		NotSynced:       kv.Unsynced(s.Store),
+	}
+	if s.Joining != nil {
+		r.Joining = s.Joining()
 	}
 	if p := s.Store.Policy(); p != nil {
 		r.PolicySerial, r.PolicyHash = p.Serial(), hashOf(p)
@@ -173,7 +177,7 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		Entries: r.Entries, ViewDigest: r.ViewDigest, BlockDigest: r.BlockDigest, Blocks: r.Blocks, Heads: r.Heads,
 		Pending: r.Pending, MissingEntries: r.MissingEntries, WithheldEntries: r.WithheldEntries,
 		PolicySerial: r.PolicySerial, PolicyHash: r.PolicyHash, DiskFree: r.DiskFree, Paused: r.Paused,
-		Peers: publicPeers(r.Peers),
+		Peers: publicPeers(r.Peers), NotSynced: r.NotSynced,
 	}
 	for _, a := range r.Alarms {
 		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint}

@@ -164,6 +164,8 @@ func (v *pageData) judge() {
 		v.State, v.Explanation = "unadmitted", "It has no policy yet: nothing can be read or written; "+HowToAdmit(v.GetName(), v.GetPeerId())
 	case v.GetPaused():
 		v.State, v.Explanation = "paused", "All connections are closed until syncagent peers resume."
+	case v.GetNotSynced():
+		v.State, v.Explanation = "new", "It has not finished its first sync: syncagent status says what it waits for."
 	case len(v.GetPeers()) == 0:
 		v.State, v.Explanation = "single", "It knows no other agent."
 	case v.Connected == 0:

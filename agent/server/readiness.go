@@ -19,8 +19,8 @@ func (s *Server) readiness(w http.ResponseWriter, r *http.Request) {
 	s.probe(w, serves, "ready")
 }
 
-// admitted reports whether this host is a member, and not just in its own view. A host with an invitation and the first policy admits
-// itself if nobody answers. That counts only if there is nobody to answer, as in a cluster of one node.
+// admitted reports whether this host is a member, and not just in its own view. A host that has founded the network
+// alone counts only if there is nobody to answer, as in a cluster of one node.
 func (s *service) admitted() bool {
 	refused := slices.ContainsFunc(s.Alarms.Messages(), func(a *apiv1.Alarm) bool { return a.GetCode() == p2p.AlarmInvitation })
 	// Where a member is connected, the refusal is that of a part which began alone. One such host must not make all others unready.

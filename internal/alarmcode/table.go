@@ -200,6 +200,11 @@ var (
 			"while this host was away, or a revoked key withdrew or replaced them",
 		Hint: "write the values that you need again, and delete the others; unless a revocation caused this, they go after a week",
 	})
+	WriteVoided = define(Kind{
+		Code:  "write-voided",
+		Means: "this host took writes before its first sync, and the policy of the network does not allow them: no host shows them",
+		Hint:  "write or delete these paths on a host that may, or give this host the right; otherwise the alarm ends after a week",
+	})
 	ValueUndelivered = define(Kind{
 		Code: "value-undelivered", Urgency: lastCopy,
 		Means: "this host has lost the right to read some values, and no remaining reader has confirmed a copy: it keeps them hidden, " +

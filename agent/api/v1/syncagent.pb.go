@@ -1262,7 +1262,10 @@ type WriteResponse struct {
 	// that has not arrived. Their files may become readable for more users.
 	ModeUnknown []string `protobuf:"bytes,4,rep,name=mode_unknown,json=modeUnknown,proto3" json:"mode_unknown,omitempty"`
 	// The puts whose path no host may read. Their values stay on this host alone.
-	NoReader      []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
+	NoReader []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
+	// This agent is new and has not finished its first sync. The write replaces values that it has not seen, and the present
+	// policy of the network may void it.
+	NotSynced     bool `protobuf:"varint,6,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1330,6 +1333,13 @@ func (x *WriteResponse) GetNoReader() []string {
 		return x.NoReader
 	}
 	return nil
+}
+
+func (x *WriteResponse) GetNotSynced() bool {
+	if x != nil {
+		return x.NotSynced
+	}
+	return false
 }
 
 type ManyRequest struct {
@@ -2813,7 +2823,9 @@ type Gaps struct {
 	// With not_readable: a few hosts that may read the whole prefix, if the caller may see the policy.
 	Readers []string `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
 	// Paths whose newest version was given up, and has a retired author. The list counts as complete without these versions.
-	Lost          int64 `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost int64 `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
+	// This agent is new and has not finished its first sync, so any path may be missing. not_arrived is then at least 1.
+	NotSynced     bool `protobuf:"varint,7,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2895,6 +2907,13 @@ func (x *Gaps) GetLost() int64 {
 		return x.Lost
 	}
 	return 0
+}
+
+func (x *Gaps) GetNotSynced() bool {
+	if x != nil {
+		return x.NotSynced
+	}
+	return false
 }
 
 type ListResponse struct {
@@ -3304,7 +3323,11 @@ type StatusResponse struct {
 	Paused   bool       `protobuf:"varint,22,opt,name=paused,proto3" json:"paused,omitempty"`
 	Indexes  []*Index   `protobuf:"bytes,23,rep,name=indexes,proto3" json:"indexes,omitempty"`
 	// Absent: not yet known.
-	OwnHistory    *OwnHistory `protobuf:"bytes,30,opt,name=own_history,json=ownHistory,proto3" json:"own_history,omitempty"`
+	OwnHistory *OwnHistory `protobuf:"bytes,30,opt,name=own_history,json=ownHistory,proto3" json:"own_history,omitempty"`
+	// This agent is new and has not finished its first sync: it knows only the values that it has written itself.
+	NotSynced bool `protobuf:"varint,40,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
+	// For people: what a new agent waits for, or that a founder has met nobody. Empty after the first sync with another host.
+	Joining       []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3503,6 +3526,20 @@ func (x *StatusResponse) GetIndexes() []*Index {
 func (x *StatusResponse) GetOwnHistory() *OwnHistory {
 	if x != nil {
 		return x.OwnHistory
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNotSynced() bool {
+	if x != nil {
+		return x.NotSynced
+	}
+	return false
+}
+
+func (x *StatusResponse) GetJoining() []string {
+	if x != nil {
+		return x.Joining
 	}
 	return nil
 }
@@ -10297,13 +10334,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06delete\x18\x02 \x01(\v2\x1b.syncagent.v1.DeleteRequestH\x00R\x06deleteB\x04\n" +
 	"\x02op\"2\n" +
 	"\fBatchRequest\x12\"\n" +
-	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\x91\x01\n" +
+	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\xb0\x01\n" +
 	"\rWriteResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x10\n" +
 	"\x03hlc\x18\x02 \x01(\tR\x03hlc\x12\x14\n" +
 	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12!\n" +
 	"\fmode_unknown\x18\x04 \x03(\tR\vmodeUnknown\x12\x1b\n" +
-	"\tno_reader\x18\x05 \x03(\tR\bnoReader\"A\n" +
+	"\tno_reader\x18\x05 \x03(\tR\bnoReader\x12\x1d\n" +
+	"\n" +
+	"not_synced\x18\x06 \x01(\bR\tnotSynced\"A\n" +
 	"\vManyRequest\x122\n" +
 	"\x06writes\x18\x01 \x03(\v2\x1a.syncagent.v1.BatchRequestR\x06writes\"C\n" +
 	"\fManyResponse\x123\n" +
@@ -10439,7 +10478,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
 	"\n" +
 	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
-	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xcf\x01\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xee\x01\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
@@ -10449,7 +10488,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fhistory_gone\x18\x05 \x01(\bR\vhistoryGone\x12\x18\n" +
 	"\areaders\x18\x06 \x03(\tR\areaders\x12\x12\n" +
 	"\x04lost\x18\n" +
-	" \x01(\x03R\x04lost\"}\n" +
+	" \x01(\x03R\x04lost\x12\x1d\n" +
+	"\n" +
+	"not_synced\x18\a \x01(\bR\tnotSynced\"}\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +
@@ -10470,7 +10511,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12)\n" +
 	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x0f\n" +
-	"\rStatusRequest\"\xbb\x06\n" +
+	"\rStatusRequest\"\xf4\x06\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -10499,7 +10540,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06paused\x18\x16 \x01(\bR\x06paused\x12-\n" +
 	"\aindexes\x18\x17 \x03(\v2\x13.syncagent.v1.IndexR\aindexes\x129\n" +
 	"\vown_history\x18\x1e \x01(\v2\x18.syncagent.v1.OwnHistoryR\n" +
-	"ownHistory\"\x91\x01\n" +
+	"ownHistory\x12\x1d\n" +
+	"\n" +
+	"not_synced\x18( \x01(\bR\tnotSynced\x12\x18\n" +
+	"\ajoining\x18) \x03(\tR\ajoining\"\x91\x01\n" +
 	"\n" +
 	"OwnHistory\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12!\n" +

@@ -39,7 +39,7 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 		}
 		var missing error
 		note := func(gaps *apiv1.Gaps) error {
-			missing = api.NotArrivedError(cmp.Or(prefix, "/"), gaps.GetNotArrived())
+			missing = api.AwaitedError(cmp.Or(prefix, "/"), gaps, false)
 			return nil
 		}
 		request := &apiv1.ListRequest{Prefix: prefix, Values: !q.KeysOnly, Check: apiv1.Check_CHECK_ARRIVED}

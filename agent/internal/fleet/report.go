@@ -9,6 +9,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/printable"
@@ -46,7 +47,8 @@ func (o Responder) report() *apiv1.HostReport {
 	r := &apiv1.HostReport{
 		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(), Admins: acl.PeerIDs(admins.Keys()), AdminsFixed: admins.IsFixed(),
 		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
-		Ready: o.Serves(), Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+		Ready:   o.Serves() && !kv.Unsynced(o.Store),
+		Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
 	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))

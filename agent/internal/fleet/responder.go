@@ -37,8 +37,10 @@ type Responder struct {
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
 	SayLeft func(ctx context.Context)
-	// Unmet reports whether this host came by an invitation, and has yet to learn who else is in its network. It may be nil.
+	// Unmet reports whether this host has yet to learn who else is in its network. It may be nil.
 	Unmet func() bool
+	// Joining says to people what a host waits for while it is Unmet. It may be nil.
+	Joining func() []string
 }
 
 const faultLeaving = "it is leaving, so its copy does not count"

@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 )
@@ -55,8 +56,12 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		return respond(q.waitUnchanged(ctx, r.Msg, placed, stage, timeout))
 	}
 	began := time.Now()
+	if !q.isLocal(r.Msg, stage, paths) && !awaitEnd(ctx, timeout, func() bool { return kv.Unsynced(q.values.Store) }) {
+		return nil, &api.Error{Code: api.CodeReplicas, Message: firstsync.Cause + ", so it knows neither the other hosts nor their policy",
+			Hint: "the others get the write when this host reaches one of them; `syncagent status` says what it waits for"}
+	}
 	forAll := r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 && !r.Msg.GetConnected()
-	othersUnknown := forAll && !q.awaitMembers(ctx, timeout)
+	othersUnknown := forAll && !q.awaitMembers(ctx, timeout-time.Since(began))
 	spent := time.Since(began)
 	hosts := q.readersOf(placed)
 	if r.Msg.GetConnected() {
@@ -136,9 +141,20 @@ func (q *Querier) awaitMembers(ctx context.Context, atMost time.Duration) bool {
 	if q.own.Unmet == nil || !q.values.Store.Policy().Permanent(q.own.Self) {
 		return true
 	}
+	return awaitEnd(ctx, atMost, q.own.Unmet)
+}
+
+// isLocal reports whether the store of this host is enough for a wait.
+func (q *Querier) isLocal(r *apiv1.WaitRequest, stage progress.Stage, paths []string) bool {
+	hidden := func(path string) bool { return !q.values.Store.Policy().MayReadPath(q.own.Self, path) }
+	return r.GetAgents() == 1 && stage == progress.StageStored && !slices.ContainsFunc(paths, hidden)
+}
+
+// awaitEnd reports whether a state has ended, at the latest after a time.
+func awaitEnd(ctx context.Context, atMost time.Duration, lasts func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
-	for q.own.Unmet() {
+	for lasts() {
 		if !pause.For(ctx, membersPoll) {
 			return false
 		}

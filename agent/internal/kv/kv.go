@@ -131,8 +131,26 @@ func (s *Service) itemNow(ctx context.Context, path string, value bool) (crdtsto
 	return item, err
 }
 
-// readable opens a snapshot for reading one path, if the caller may.
+// readable opens a snapshot for reading one path, if the caller may. A new host reads only what it has written: what a part of its first
+// sync has brought may be outdated.
 func (s *Service) readable(ctx context.Context, path string) (Snapshot, error) {
+	if err := s.checkFiles(ctx, path); err != nil {
+		return nil, err
+	}
+	unsynced := Unsynced(s.Store)
+	snap, err := s.snapshotFor(ctx, path)
+	if err != nil || !unsynced {
+		return snap, err
+	}
+	if err := lookupError(snap, path); err != nil {
+		snap.Close()
+		return nil, err
+	}
+	return snap, nil
+}
+
+// snapshotFor opens a snapshot if the caller may read a path.
+func (s *Service) snapshotFor(ctx context.Context, path string) (Snapshot, error) {
 	if err := record.CheckPath(path); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,9 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkFiles(ctx, clean); err != nil {
+		return nil, err
+	}
 	if s.direct {
 		snap, err := s.Store.Snapshot()
 		return &Reading{Snapshot: snap, Prefix: clean, all: true}, err

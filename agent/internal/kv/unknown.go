@@ -12,6 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 )
 
@@ -45,7 +46,30 @@ func untilArrived(ctx context.Context, try func() (awaits bool)) {
 // notArrived reports whether an error says that a value is on its way.
 func notArrived(err error) bool {
 	unknown, ok := errors.AsType[*crdtstore.UnknownError](err)
-	return ok && unknown.Reason == crdtstore.NotArrived
+	return ok && (unknown.Reason == crdtstore.NotArrived || unknown.Reason == crdtstore.NotSynced)
+}
+
+// newStore is a Store that can tell whether it has had its first sync.
+type newStore interface{ Unsynced() bool }
+
+var _ newStore = (*crdtstore.Store)(nil)
+
+// Unsynced reports whether a store is that of a new host before the end of its first sync.
+func Unsynced(s Store) bool {
+	store, ok := s.(newStore)
+	return ok && store.Unsynced()
+}
+
+// checkFiles keeps mirrors and templates away from the store of a new host. They follow what is shown, so they would take it for empty.
+func (s *Service) checkFiles(ctx context.Context, path string) error {
+	if !s.Files || !s.direct && s.Store.Policy() == nil { // the error of the policy says more
+		return nil
+	}
+	untilArrived(ctx, func() bool { return Unsynced(s.Store) })
+	if Unsynced(s.Store) {
+		return &crdtstore.UnknownError{Path: path, Reason: crdtstore.NotSynced}
+	}
+	return nil
 }
 
 // lookupError returns an *crdtstore.UnknownError unless the snapshot shows the newest version of a path.
@@ -66,6 +90,9 @@ func unknownError(unknown *crdtstore.UnknownError, err error) *api.Error {
 	if unknown.Reason == crdtstore.NotReadable {
 		return &api.Error{Code: api.CodeDenied, Message: err.Error(), Err: err,
 			Hint: "run it on a host that may read the path, or leave the condition out; for a delete that is rm -f, allow_missing in the API"}
+	}
+	if unknown.Reason == crdtstore.NotSynced {
+		return &api.Error{Code: api.CodeNotArrived, Message: err.Error(), Hint: firstsync.Hint, Err: err}
 	}
 	return &api.Error{Code: api.CodeNotArrived, Message: err.Error(), Hint: api.CodeNotArrived.Hint(), Err: err}
 }
@@ -116,7 +143,8 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 	found, err := b.gaps(ctx, q)
 	out := &apiv1.Gaps{
 		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
-		Lost: found.Lost,
+		Lost:      found.Lost,
+		NotSynced: found.NotSynced,
 	}
 	if found.NotReadable > 0 {
 		out.Readers = s.hostsWith(ctx, toRead, b.Prefix)

@@ -20,11 +20,12 @@ type modeKeeper interface {
 type Warnings struct {
 	ModeUnknown []string // puts that keep the mode of their path, which this agent cannot know
 	NoReader    []string // puts that no host may read
+	NotSynced   bool     // this agent is new, and has not finished its first sync
 }
 
 // Warnings returns those for ops. Call it before the write, which replaces the versions that they are about.
 func (s *Service) Warnings(ctx context.Context, ops []crdtstore.Op) Warnings {
-	var w Warnings
+	w := Warnings{NotSynced: Unsynced(s.Store)}
 	var keepMode []string
 	p, c := s.Store.Policy(), access.CallerOf(ctx)
 	if p == nil {
@@ -61,5 +62,6 @@ func hasReader(p *acl.Policy, path string) bool {
 func (w Warnings) Response(v record.Version, paths int) *apiv1.WriteResponse {
 	return &apiv1.WriteResponse{
 		Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(paths), ModeUnknown: w.ModeUnknown, NoReader: w.NoReader,
+		NotSynced: w.NotSynced,
 	}
 }

@@ -26,6 +26,10 @@ const flightTime = 5 * time.Second
 
 // precondition checks the conditions of an operation. They never pass because a version is hidden from this agent, or has not arrived.
 func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
+	unsynced := t.loop.FirstSync.Pending()
+	if unsynced && op.Mirrored {
+		return &UnknownError{Path: op.Path, Reason: view.NotSynced}
+	}
 	unconditional, mirrorDeletes := op.IfVersion == nil && !op.MustExist, op.Mirrored && op.Delete
 	if unconditional && !mirrorDeletes {
 		return nil
@@ -35,6 +39,7 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 		return err
 	}
 	rules := *r
+	rules.Unsynced = unsynced
 	rules.Unobtainable = t.loop.Unobtainable(t.policy)
 	latest, err := t.pick(p, func(slots []*view.Slot) *view.Slot { return view.Latest(slots, &rules) })
 	if err != nil {
@@ -44,7 +49,10 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 	if err != nil {
 		return err
 	}
-	why := r.WhyNotShown(latest)
+	why := rules.WhyNotShown(latest)
+	if why == view.NotSynced {
+		return &UnknownError{Path: op.Path, Reason: why}
+	}
 	if why == view.NotReadable && mirrorDeletes && !latest.Holds() { // another host has written since, and a mirror deletes only what it has seen
 		return &UnknownError{Path: op.Path, Reason: why}
 	}

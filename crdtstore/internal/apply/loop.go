@@ -32,6 +32,7 @@ import (
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.
@@ -56,6 +57,8 @@ type Config struct {
 	Rand   io.Reader // safe for concurrent use
 	Log    *slog.Logger
 	Alarm  func(code, message string)
+
+	FirstSync *firstsync.State
 
 	Network    record.NetworkID
 	Key        ed25519.PrivateKey

@@ -39,6 +39,8 @@ type Rules struct {
 	Unobtainable func(*Slot) bool
 	// NoPolicy is set while no policy counts, as after other admin keys were pinned. No right was withdrawn, so nothing is dropped.
 	NoPolicy bool
+	// Unsynced is set before the first sync of a new agent. Only WhyNotShown asks.
+	Unsynced bool
 }
 
 // Due reports whether a version is dated so that it may be shown now.

@@ -1,5 +1,7 @@
 package view
 
+import "syncagent/internal/firstsync"
+
 // Reason says why an agent cannot tell what a path holds.
 type Reason uint8
 
@@ -8,6 +10,7 @@ const (
 	Known       Reason = iota // no reason: the agent can tell
 	NotReadable               // the policy hides the path from this agent
 	NotArrived                // the newest version, or another part of its write, is still being fetched
+	NotSynced                 // the agent is new, and lacks even the blocks
 )
 
 // String returns the reason as the end of a sentence about a path.
@@ -17,6 +20,8 @@ func (r Reason) String() string {
 		return "this host may not read it"
 	case NotArrived:
 		return "its newest version has not arrived on this host"
+	case NotSynced:
+		return firstsync.Cause
 	}
 	return "it is known"
 }
@@ -42,6 +47,8 @@ func Latest(slots []*Slot, r *Rules) *Slot {
 // WhyNotShown returns why this agent does not show the result of Latest, or Known if it does.
 func (r *Rules) WhyNotShown(latest *Slot) Reason {
 	switch {
+	case r.Unsynced && (latest == nil || !latest.Own):
+		return NotSynced
 	case latest == nil:
 		return Known
 	case !r.Reads(latest):

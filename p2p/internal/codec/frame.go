@@ -16,6 +16,9 @@ const (
 const (
 	FrameHello  byte = 1
 	FrameRefuse byte = 2 // why the sender closes the stream, for the receiver's log
+	// FrameStage has the firstsync.Stage of the sender in one byte. A new host sends it before each hello, and on its control streams
+	// when it changes. A hello without it is that of a host that has synced.
+	FrameStage byte = 3
 
 	FrameDigest byte = 10 // control stream
 	FramePing   byte = 11

@@ -26,6 +26,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
 	"syncagent/internal/pause"
@@ -76,6 +77,7 @@ type Dialer struct {
 	failures map[peer.ID]string        // why peers could not be reached
 	leftQUIC map[peer.ID]*rate.Limiter // see mayLeaveQUIC
 	own      map[string]bool           // bootstrap addresses that led to this host alone at the last attempt
+	outcomes map[string]string         // by bootstrap address: why nobody answered the last attempt, or "" if a host did
 }
 
 // New returns a Dialer that does not run yet.
@@ -88,6 +90,7 @@ func New(o Options) (*Dialer, error) {
 		Lookup: net.DefaultResolver.LookupIP,
 		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
 		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]*rate.Limiter{}, own: map[string]bool{},
+		outcomes: map[string]string{},
 	}, nil
 }
 
@@ -175,6 +178,12 @@ func (d *Dialer) report(r result, isNews bool) {
 	reached := r.err == nil || id != "" && d.isConnected(id)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if r.of.Addr != nil {
+		d.outcomes[r.of.Text] = ""
+		if answered := reached || r.of.ID == "" && r.id != ""; !answered {
+			d.outcomes[r.of.Text] = cmp.Or(nethost.Cause(r.err), "no answer in time")
+		}
+	}
 	delete(d.own, r.of.Text)
 	if r.self && r.err == nil {
 		d.own[r.of.Text] = true
@@ -192,6 +201,37 @@ func (d *Dialer) BootstrapIsSelf() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !slices.ContainsFunc(targets, func(t peeraddr.Target) bool { return !d.own[t.Text] })
+}
+
+// Unanswered returns a line for each bootstrap address at which no host has answered the last attempt.
+func (d *Dialer) Unanswered() (lines []string) {
+	attempts := slices.DeleteFunc(joined(d.o.Gate.Bootstrap()), func(a attempt) bool { return d.isConnected(a.Peer()) })
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, a := range attempts {
+		switch cause, tried := d.outcomes[a.Text]; {
+		case !tried:
+			lines = append(lines, "bootstrap address "+a.Text+" has not answered yet")
+		case cause != "":
+			lines = append(lines, "bootstrap address "+a.Text+" does not answer: "+cause)
+		}
+	}
+	return lines
+}
+
+// ConnectedAt returns the connected peer that has an IP address and port, or "". If the peer has dialled this host, the port is from its
+// record, and the connection has to come from that IP address: a record may name any.
+func (d *Dialer) ConnectedAt(place string) peer.ID {
+	isPlace := func(a ma.Multiaddr) bool { return len(a) > 1 && net.JoinHostPort(a[0].Value(), a[1].Value()) == place }
+	ip, _, _ := net.SplitHostPort(place)
+	for _, c := range d.o.Host.Network().Conns() {
+		from := c.RemoteMultiaddr()
+		r, _ := d.o.Book.Get(c.RemotePeer())
+		if isPlace(from) || from[0].Value() == ip && slices.ContainsFunc(r.Addrs, isPlace) {
+			return c.RemotePeer()
+		}
+	}
+	return ""
 }
 
 // Failure returns why the last attempt to dial a peer failed, or "" if it did not.

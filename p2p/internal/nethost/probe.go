@@ -26,6 +26,11 @@ const (
 	connectTimeout = 3 * time.Second  // for a connection: a host that takes one has DialTimeout to answer on it
 )
 
+// NobodyError says that nothing has taken a connection by TCP. After other errors of Probe and Secured, a host is there, and may be busy.
+type NobodyError struct{ error }
+
+func (e NobodyError) Unwrap() error { return e.error }
+
 // Probe returns the ID of the peer that answers at host:port by TCP, by a handshake that accepts any identity. It proves only
 // that the peer holds the key; trust comes from the policy. The handshake shows our own key, so that a peer that refuses us
 // logs the right one. A host that takes the connection is there, and may be busy.
@@ -82,7 +87,7 @@ func (t TCP) secured(ctx context.Context, key crypto.PrivKey, to string, proto p
 	defer cancel()
 	c, err := t.DialContext(connecting, "tcp", to)
 	if err != nil {
-		return nil, err
+		return nil, NobodyError{err}
 	}
 	defer func() {
 		if err != nil {

@@ -17,9 +17,9 @@ import (
 const (
 	ProtoStranger     = "/syncagent/waits/1"
 	StrangerTimeout   = 10 * time.Second // for all of it
-	strangersInFlight = 4
-	strangersAtOnce   = 20
-	strangersEvery    = 200 * time.Millisecond // after that
+	strangersInFlight = 16
+	strangersAtOnce   = 100
+	strangersEvery    = 20 * time.Millisecond // after that
 )
 
 // MeetStranger runs the exchange with a host that is no member and has proved its key. The connection ends when it returns.

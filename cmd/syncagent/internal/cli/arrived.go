@@ -30,7 +30,7 @@ func (env *Env) Gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Ga
 // CheckArrived returns an error unless the newest versions at and below a prefix are here, or those of some paths.
 func (env *Env) CheckArrived(ctx context.Context, prefix string, paths ...string) error {
 	awaited := env.Awaited(ctx, prefix, paths...)
-	return api.NotArrivedError(prefix, awaited.GetNotArrived()+awaited.GetOutdated())
+	return api.AwaitedError(prefix, awaited, true)
 }
 
 // Newest returns the entry of a path without its value, or nil if the path has none. Unlike a plain read, it fails if the agent shows

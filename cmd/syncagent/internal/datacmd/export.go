@@ -356,7 +356,7 @@ func emptyDir(name string) (*os.Root, error) {
 // judgeExport fails an export that would lack values which this host may read, and warns if the policy hides some.
 func judgeExport(env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps) error {
 	prefix := r.GetPrefix()
-	if e := api.ErrorOf(api.NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated())); e != nil {
+	if e := api.ErrorOf(api.AwaitedError(prefix, gaps, true)); e != nil {
 		return e.WithHint("%s\n--partial exports what is here", e.Hint)
 	}
 	if r.GetCheck() == apiv1.Check_CHECK_ALL {

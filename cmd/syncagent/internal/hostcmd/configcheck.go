@@ -117,5 +117,8 @@ func refusals(ctx context.Context, env *cli.Env, cfg *config.Config) (reasons []
 			reasons = append(reasons, "the running agent has the alarm "+a.GetCode()+": "+a.GetMessage())
 		}
 	}
+	if status.GetNotSynced() && len(reasons) == 0 {
+		reasons = append(reasons, "the running agent has not finished its first sync: "+strings.Join(status.GetJoining(), "; "))
+	}
 	return reasons
 }

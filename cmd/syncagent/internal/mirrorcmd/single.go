@@ -62,7 +62,11 @@ func isSingle(ctx context.Context, client *client.Client, valuePath, target stri
 	r, err := client.KV.History(ctx, connect.NewRequest(&apiv1.HistoryRequest{Path: valuePath, Limit: 1}))
 	if err != nil {
 		info, missing := os.Lstat(target)
-		if api.ErrorOf(err).Code != api.CodeNotFound || missing != nil || !info.Mode().IsRegular() || info.Name() != path.Base(valuePath) {
+		hasFile := missing == nil && info.Mode().IsRegular() && info.Name() == path.Base(valuePath)
+		if hasFile && api.CodeOf(err) == api.CodeNotArrived { // a new host has nothing else to go by
+			return true, nil
+		}
+		if !hasFile || api.CodeOf(err) != api.CodeNotFound {
 			return false, err
 		}
 	} else if !r.Msg.GetEntries()[0].GetDeleted() {

@@ -201,7 +201,7 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 		return err
 	}
 	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL})
-	awaited := api.NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated())
+	awaited := api.AwaitedError(prefix, gaps, true)
 	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: hostsTimeout(env)})
 	if api.CodeOf(err) == api.CodeNotFound && awaited != nil {
 		return awaited

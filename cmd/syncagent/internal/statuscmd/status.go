@@ -72,14 +72,17 @@ func statusRows(env *cli.Env, s *apiv1.StatusResponse, terminal bool) [][]string
 		state += ", with " + env.Stdout.Paint(cli.Red, api.Counted(n, "alarm"))
 	}
 	first, files := [][]string{{"state", state}}, fileRows(env, s, terminal)
-	var indexes [][]string
+	var joining, indexes [][]string
+	for _, line := range s.GetJoining() {
+		joining = append(joining, []string{"joining", visible(line)})
+	}
 	for _, x := range s.GetIndexes() {
 		indexes = append(indexes, []string{"index", indexLine(x)})
 	}
 	if terminal {
-		return slices.Concat(first, files, storeRows(env, s, env.Verbose), indexes)
+		return slices.Concat(first, joining, files, storeRows(env, s, env.Verbose), indexes)
 	}
-	return slices.Concat(first, storeRows(env, s, true), files, indexes)
+	return slices.Concat(first, storeRows(env, s, true), files, indexes, joining)
 }
 
 // storeRows describes the policy, the peers and the store.
@@ -153,6 +156,8 @@ func stateOf(env *cli.Env, s *apiv1.StatusResponse) string {
 		return env.Stdout.Paint(cli.Yellow, "paused: no connections to peers")
 	case s.GetReady() && s.GetPolicySerial() == 0:
 		return env.Stdout.Paint(cli.Yellow, "waits for admission")
+	case s.GetReady() && s.GetNotSynced():
+		return env.Stdout.Paint(cli.Yellow, "new: waits for its first sync, and knows no values until then")
 	case s.GetReady():
 		return env.Stdout.Paint(cli.Green, "ready")
 	case alarm.DiskHangs(s):

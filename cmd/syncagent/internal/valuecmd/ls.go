@@ -77,7 +77,7 @@ func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error 
 	out := &listing{env: env, lsOptions: o, prefix: prefix, out: bufio.NewWriter(env.Stdout)}
 	var missing error
 	_, err = env.Agent().CheckedEntries(ctx, r, func(gaps *apiv1.Gaps) error {
-		missing = api.NotArrivedError(prefix, gaps.GetNotArrived())
+		missing = api.AwaitedError(prefix, gaps, false)
 		return nil
 	}, out.add)
 	out.flush()
@@ -195,7 +195,7 @@ func countPaths(ctx context.Context, env *cli.Env, words []string) error {
 		return err
 	}
 	env.Show(map[string]any{"prefix": prefix, "count": r.GetCount()}, func() { fmt.Fprintln(env.Stdout, r.GetCount()) })
-	missing := api.NotArrivedError(prefix, env.Awaited(ctx, prefix).GetNotArrived())
+	missing := api.AwaitedError(prefix, env.Awaited(ctx, prefix), false)
 	if missing != nil {
 		env.Warn("the count is incomplete: %v", missing)
 	}

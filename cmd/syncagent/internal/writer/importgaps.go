@@ -15,7 +15,7 @@ import (
 
 // CannotDelete returns an error if a prefix may have paths that its list lacks, so that a command could not delete them.
 func CannotDelete(prefix string, gaps *apiv1.Gaps) error {
-	err := cmp.Or(api.HiddenError(prefix, gaps), api.NotArrivedError(prefix, gaps.GetNotArrived()))
+	err := cmp.Or(api.HiddenError(prefix, gaps), api.AwaitedError(prefix, gaps, false))
 	return Unchanged(err)
 }
 
@@ -52,7 +52,8 @@ func scopeOf(prefix string, selection *filter.Filter) (s scope) {
 // input has all of them, so it is read in advance.
 func (i *Importer) checkDelete(ctx context.Context, in Input, gaps *apiv1.Gaps) error {
 	refusal := CannotDelete(i.prefix, gaps)
-	if refusal == nil || gaps.GetDenied() || i.stream && !in.Keep() {
+	uncounted := gaps.GetDenied() || gaps.GetNotSynced()
+	if refusal == nil || uncounted || i.stream && !in.Keep() {
 		return refusal
 	}
 	supplied, err := i.gapsIn(ctx, in)

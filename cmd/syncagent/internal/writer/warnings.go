@@ -4,12 +4,17 @@ import (
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/firstsync"
 )
 
 // warnings collects what the agent says about the puts of a command, so that a million of them cost one message.
-type warnings struct{ modeUnknown, noReader namedPaths }
+type warnings struct {
+	modeUnknown, noReader namedPaths
+	notSynced             bool
+}
 
 func (w *warnings) add(r *apiv1.WriteResponse, ops []*apiv1.Op) {
+	w.notSynced = w.notSynced || r.GetNotSynced()
 	for _, path := range r.GetModeUnknown() {
 		// In a write that a client has signed, the agent cannot see that the user has asked for no mode.
 		chosen := slices.ContainsFunc(ops, func(op *apiv1.Op) bool {
@@ -26,6 +31,9 @@ func (w *warnings) add(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 
 // printWarnings prints the warnings about the writes so far.
 func (w *Writer) printWarnings() {
+	if w.warnings.notSynced {
+		w.env.Warn("%s: this replaces values that it has not seen, and is void if the present policy does not allow it", firstsync.Cause)
+	}
 	if paths := w.warnings.modeUnknown; paths.count > 0 {
 		w.env.Warn("this host cannot know the earlier mode, so more users may be able to read the files: %s", paths)
 		w.env.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")

@@ -1,0 +1,131 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
+	"syncagent/internal/pause"
+)
+
+// How long the start of a new host waits for its first sync.
+const (
+	foundingWait = 7 * time.Second        // before it answers calls, if it is about to found the network; commands wait for longer
+	lookingWait  = 500 * time.Millisecond // the same until it knows that: its own address answers at once
+	startWait    = 25 * time.Second       // before it tells systemd, while a bootstrap host answers
+	lonelyWait   = 8 * time.Second        // the same while none does: the host's network may be just coming up
+	strangerWait = 2 * time.Second        // the same if it takes an admin to admit the host
+
+	startPoll = 50 * time.Millisecond
+)
+
+// openFirstSync finds out whether this host is new. It comes before the store is made.
+func (r *running) openFirstSync() (err error) {
+	if !r.config.HasStore() && !r.madeByInit() {
+		if err := firstsync.Begin(r.config.DataDir); err != nil {
+			return err
+		}
+	}
+	r.firstSync, err = firstsync.Open(r.config.DataDir)
+	return err
+}
+
+// madeByInit reports whether the network began on this host: the policy beside its configuration names it, and either that policy has no
+// other host, or there is no address to join at.
+func (r *running) madeByInit() bool {
+	text, _, err := r.config.ReadFirstPolicy()
+	if errors.Is(err, fs.ErrNotExist) { // a program that embeds the agent may apply the first policy itself
+		_, noToken := os.Stat(r.config.TokenFile())
+		return noToken != nil && r.config.NetworkToken == "" && len(r.config.Bootstrap) == 0
+	}
+	if err != nil || r.config.FirstPolicy != "" {
+		return false
+	}
+	first, err := acl.ParseSigned(text)
+	if err != nil || !first.File.HasKey(record.KeyOf(r.agent.key)) {
+		return false
+	}
+	members := acl.Compile(r.agent.network, first, nil).Members()
+	onlyHost := len(members) == 1 && len(first.File.Invitations()) == 0
+	return onlyHost || len(r.config.Bootstrap) == 0
+}
+
+// concludeFirstSync returns when this host is not new any more, or ctx has ended.
+func (r *running) concludeFirstSync(ctx context.Context, voided *voidedWrites) {
+	if !r.firstSync.Pending() {
+		return
+	}
+	select {
+	case <-r.firstSync.Arrived():
+	case <-ctx.Done():
+		return
+	}
+	log := r.agent.log
+	for ctx.Err() == nil {
+		versions, err := r.store.ConcludeFirstSync(ctx)
+		if err != nil {
+			log.Debug("first sync not concluded", "error", err) // the store has an alarm, or stops
+			pause.For(ctx, time.Second)
+			continue
+		}
+		voided.set(versions)
+		if err := r.firstSync.End(); err != nil {
+			log.Warn("end of the first sync not saved: this host waits for another one at its next start", "error", err)
+		}
+		return
+	}
+}
+
+// awaitFounding holds back the calls to a host that is about to found its network, so that the first one finds it ready.
+func (r *running) awaitFounding(ctx context.Context) {
+	r.waitWhileNew(ctx, func(passed time.Duration) bool {
+		o := r.node.Outlook()
+		return o.Founding && passed < foundingWait || o.Looking && passed < lookingWait
+	})
+}
+
+// awaitFirstSync holds back the end of `systemctl start`, so that the next line of a script finds the values.
+func (r *running) awaitFirstSync(ctx context.Context) {
+	r.waitWhileNew(ctx, func(passed time.Duration) bool {
+		isMember := r.store.Policy().Member(record.KeyOf(r.agent.key))
+		switch {
+		case isMember && r.node.Outlook().Answered:
+			return passed < startWait
+		case isMember || r.invitation.Key != nil:
+			return passed < lonelyWait
+		}
+		return passed < strangerWait
+	})
+	if r.firstSync.Pending() && r.store.Policy() != nil && ctx.Err() == nil { // without a policy it has an alarm
+		r.agent.log.Warn(firstsync.Cause, "why", strings.Join(r.joining(), "; "))
+	}
+}
+
+// waitWhileNew returns when this host is not new any more, or it is not worth waiting for that.
+func (r *running) waitWhileNew(ctx context.Context, worthIt func(passed time.Duration) bool) {
+	began := time.Now()
+	for r.firstSync.Pending() && ctx.Err() == nil && worthIt(time.Since(began)) {
+		select {
+		case <-r.firstSync.Ended():
+		case <-time.After(startPoll):
+		}
+	}
+}
+
+// joining says to people what this host waits for, until it has synced with another one.
+func (r *running) joining() []string {
+	if r.firstSync.Pending() {
+		return r.node.Outlook().Lines
+	}
+	founded := r.store.Policy().Invited(record.KeyOf(r.agent.key)) || r.firstSync != nil
+	if !founded || r.store.EverSynced() {
+		return nil
+	}
+	return append([]string{"this host has founded the network alone, and has met nobody yet"}, r.node.Outlook().Lines...)
+}

@@ -1,0 +1,209 @@
+package p2p
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
+	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/dial"
+	"syncagent/p2p/internal/nethost"
+)
+
+const (
+	foundAfter  = 5 * time.Second // members dial a bootstrap address that does not answer more often
+	surveyFirst = time.Second     // between two surveys; later a tenth of the time that has passed, up to foundAfter
+)
+
+// founder looks for the network while this host knows of none, and founds it if there is none. Founding declares an empty store to be
+// the truth, so all of this has to hold:
+//
+//   - This host is a bootstrap host: the members of a network would have dialled it by now. It knows that if it finds its own key at one
+//     of the addresses, or another host without a network has dialled it.
+//   - Every host that takes a connection at a bootstrap address, has called or is connected says that it has no network either.
+//
+// Its goroutine is run. Its state is atomic.
+type founder struct {
+	self       record.PublicKey
+	stages     stages
+	admission  *admission
+	handshaker *handshaker
+	gate       *gater
+	sessions   *sessionTable
+	waiting    *waitingHosts
+	dialer     *dial.Dialer
+	net        network.Network
+	log        *slog.Logger
+
+	wake  pause.Signal // a survey is due
+	named atomic.Bool  // the bootstrap addresses have the peer ID of this host, or there are none
+	last  atomic.Pointer[[]answer]
+}
+
+// answer is a host that has taken a connection at a bootstrap address.
+type answer struct {
+	addr string
+	id   peer.ID // empty: it was too busy to say
+}
+
+// noteBootstrap notes that the bootstrap addresses have changed, and whether this host is known to be a bootstrap host without a look.
+func (fo *founder) noteBootstrap(named bool) {
+	fo.named.Store(named)
+	fo.wake.Notify()
+}
+
+// lookAgain has the first survey begin at once: this host may have become a member.
+func (fo *founder) lookAgain() {
+	if fo.last.Load() == nil {
+		fo.wake.Notify()
+	}
+}
+
+func (fo *founder) run(ctx context.Context) {
+	began := time.Now()
+	for ctx.Err() == nil && fo.stages.stage() == firstsync.Alone {
+		next := time.After(min(max(surveyFirst, time.Since(began)/10), foundAfter))
+		if fo.admission.isMember() && !fo.gate.Paused() { // else admission.joinLoop looks
+			fo.last.Store(new(fo.survey(ctx)))
+			due := ctx.Err() == nil && time.Since(began) >= foundAfter
+			if due && fo.isCandidate() && fo.obstacle() == "" {
+				fo.found()
+			}
+		}
+		fo.wake.WaitOr(ctx, next)
+	}
+}
+
+func (fo *founder) found() {
+	if fo.stages.arrive(firstsync.Alone) {
+		fo.log.Info("network founded: this is a bootstrap host, and no member has answered or called", "other_new_hosts", len(fo.sessions.members()))
+	}
+}
+
+// survey meets the hosts at all bootstrap addresses.
+func (fo *founder) survey(ctx context.Context) (answers []answer) {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	ask := func(t peeraddr.Target, place string) {
+		ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+		defer cancel()
+		var err error
+		id := fo.dialer.ConnectedAt(place)
+		if !fo.gate.IsMember(id) || !slices.Contains(fo.answers(), answer{t.Text, id}) { // one handshake tells it that it is sought
+			id, err = fo.admission.meet(ctx, t, place)
+		}
+		if id == "" && errors.As(err, new(nethost.NobodyError)) {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		answers = append(answers, answer{t.Text, id})
+	}
+	for _, t := range fo.gate.Bootstrap() {
+		asking.Go(func() {
+			places, _ := fo.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+			for _, place := range places {
+				asking.Go(func() { ask(t, place) })
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+// answers returns those of the last survey.
+func (fo *founder) answers() []answer { return *cmp.Or(fo.last.Load(), new([]answer)) }
+
+// isCandidate reports whether this host is a bootstrap host with all that it takes to found a network.
+func (fo *founder) isCandidate() bool {
+	if !fo.admission.isMember() || fo.gate.Paused() {
+		return false
+	}
+	return fo.named.Load() || fo.handshaker.isSought()
+}
+
+func (fo *founder) hasNoNetwork(id peer.ID) bool {
+	s := fo.sessions.of(id)
+	return id == fo.self.PeerID() || s != nil && s.peerStage() == firstsync.Alone
+}
+
+// obstacle names a host that may have a network, or returns "".
+func (fo *founder) obstacle() string {
+	for _, a := range fo.answers() {
+		switch {
+		case a.id == "":
+			return "bootstrap address " + a.addr + " takes connections, but is busy or paused, or is another program"
+		case !fo.hasNoNetwork(a.id):
+			return "bootstrap address " + a.addr + " answers, and has not let this host in yet"
+		}
+	}
+	for _, caller := range fo.waiting.callers(foundAfter) {
+		if !fo.hasNoNetwork(caller.Key.PeerID()) {
+			return "the host at " + caller.Addr + " has called, and may be a member"
+		}
+	}
+	for _, s := range fo.sessions.members() {
+		if !fo.hasNoNetwork(s.id) {
+			return s.id.String() + " has connected, and may have the values"
+		}
+	}
+	return ""
+}
+
+// Outlook says how the first sync of this host is getting on.
+func (n *Node) Outlook() firstsync.Outlook { return n.founder.outlook() }
+
+func (fo *founder) outlook() (o firstsync.Outlook) {
+	if !fo.gate.isOpen() {
+		return o
+	}
+	stage, obstacle := fo.stages.stage(), fo.obstacle()
+	connected := len(fo.sessions.members()) > 0
+	o.Answered = connected || obstacle != "" || stage == firstsync.Synced
+	o.Founding = fo.isCandidate()
+	o.Looking = stage == firstsync.Alone && fo.admission.isMember() && fo.last.Load() == nil
+	o.Lines = fo.dialer.Unanswered()
+	switch {
+	case stage == firstsync.Synced || !fo.admission.isMember():
+	case stage == firstsync.Joining && connected:
+		o.Lines = append(o.Lines, "this host is fetching the values")
+	case stage == firstsync.Joining:
+		o.Lines = append(o.Lines, "this host has met the network before, and waits for one of its members")
+	case obstacle != "":
+		o.Lines = append(o.Lines, obstacle)
+	case o.Founding || connected:
+		o.Lines = append(o.Lines, "a bootstrap host founds the network in a few seconds, unless a member shows up")
+	default:
+		o.Lines = append(o.Lines, "only a bootstrap host founds a network; if this is the first one and cannot reach its own address, as behind NAT: "+
+			"add "+fo.ownAddress()+" to bootstrap on this host only, and run syncagent reload")
+	}
+	return o
+}
+
+// ownAddress returns a bootstrap address at which this host would find itself.
+func (fo *founder) ownAddress() string {
+	byTCP, _ := peeraddr.ByTransport(fo.net.ListenAddresses())
+	if len(byTCP) == 0 {
+		return "an address for TCP to listen and"
+	}
+	a := slices.MinFunc(byTCP, ma.Multiaddr.Compare) // IPv4 first
+	host := a[0].Value()
+	if manet.IsIPUnspecified(a) {
+		host = "localhost"
+	}
+	return net.JoinHostPort(host, a[1].Value())
+}

@@ -1,0 +1,74 @@
+package p2p
+
+import (
+	"log/slog"
+
+	"syncagent/internal/firstsync"
+	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
+)
+
+// stages tells peers whether this host is new, and notes what they say of themselves. Two new hosts sync like any others, but only a sync
+// with a host that is not new is the first one: otherwise they would confirm each other's empty stores.
+//
+// It has no state of its own. The zero value is for a host that is not new.
+type stages struct {
+	own        *firstsync.State
+	sessions   *sessionTable
+	wakeSyncer pause.Signal
+	log        *slog.Logger
+}
+
+func (st stages) stage() firstsync.Stage { return st.own.Stage() }
+func (st stages) isNew() bool            { return st.stage() != firstsync.Synced }
+
+// send sends the stage of this host if it is another than the peer assumes, and returns it.
+func (st stages) send(f *codec.Conn, assumed firstsync.Stage) (firstsync.Stage, error) {
+	stage := st.stage()
+	if stage == assumed {
+		return stage, nil
+	}
+	return stage, f.Write(codec.FrameStage, []byte{byte(stage)})
+}
+
+func parseStage(payload []byte) (firstsync.Stage, error) {
+	if len(payload) != 1 || firstsync.Stage(payload[0]) > firstsync.Synced {
+		return firstsync.Unknown, codec.Invalidf("no stage of a first sync")
+	}
+	return firstsync.Stage(payload[0]), nil
+}
+
+// note takes the stage of a peer.
+func (st stages) note(s *session, stage firstsync.Stage) {
+	if s.role == member && stage > firstsync.Alone && st.stage() == firstsync.Alone {
+		if err := st.own.NoteNetwork(); err != nil {
+			st.log.Warn("state of the first sync not saved", "err", err)
+		}
+		st.announce()
+	}
+	s.mu.Lock()
+	s.stage = max(s.stage, stage) // streams overtake each other
+	s.mu.Unlock()
+	if st.isNew() {
+		st.wakeSyncer.Notify()
+	}
+}
+
+// arrive ends the time in which this host is new if it is in this stage, and reports whether it was.
+func (st stages) arrive(from firstsync.Stage) bool {
+	defer st.announce()
+	return st.own.Arrive(from)
+}
+
+func (st stages) announce() {
+	for _, s := range st.sessions.members() {
+		s.hintSignal.Notify()
+	}
+}
+
+// peerStage returns the highest stage that the peer has named.
+func (s *session) peerStage() firstsync.Stage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stage
+}
