@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
 )
@@ -103,6 +105,9 @@ func askMembers(ctx context.Context, env *cli.Env, patience time.Duration) (own 
 	status, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 	if err != nil {
 		return nil, nil, err
+	}
+	if status.GetNotSynced() { // it knows neither the members nor their policy
+		return nil, nil, errors.New(firstsync.Cause)
 	}
 	peers := map[string]*apiv1.Peer{}
 	for _, p := range status.GetPeers() {
