@@ -23,6 +23,12 @@ const (
 
 // waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
 // lost, mirrors ask the others again. It is safe for concurrent use.
+//
+// Verdicts are in the journals. Beside the refusals of other hosts, it has three facts that no verdict gives:
+//
+//   - the versions with which a mirror began to fail, so that a host that was failing before stops nobody (waves_blame.go);
+//   - the stopped writes that its mirrors lack, so that no other mirror applies a part of them (waves_writes.go);
+//   - which host has refused a value with a TTL behind a stopped change, since a retry there may pass (waves_holds.go).
 type waveMemory struct {
 	file string
 	log  *slog.Logger

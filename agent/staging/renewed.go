@@ -12,7 +12,7 @@ import (
 
 // For files, a renewal only moves the expiry. So their view of the store shows a renewed value under the first version that this host
 // saw of it, with the expiry of the last. Mirrors, journals, templates and waves know only that version. This file translates in both
-// directions.
+// directions. Hosts may have seen different first versions, so their questions name the last one and a hash of the content.
 
 // tracks reports whether renewals of a path are recognised. A rollout needs the true versions of its own paths.
 func (s Store) tracks(path string) bool {

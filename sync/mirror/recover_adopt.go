@@ -12,6 +12,7 @@ import (
 // them as adopted, with their hashes and without a version. The source decides about each path as soon as it knows all of them.
 //
 // The first run in ModeBoth adopts the files, too: what a package has just installed is newer than any value, and still no edit.
+// They enter the journal without a version, so that holds after a restart or a rollback, too.
 
 // begin writes the first line of the journal. First says that the mirror has not started over.
 func (s *session) begin(first bool) error {

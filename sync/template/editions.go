@@ -14,7 +14,7 @@ import (
 )
 
 // While an edit of a template is refused or cannot be rendered, backends still come and go. They belong into the last good text, which was made of files that
-// the edit has replaced. So a Source keeps the last editions of those files.
+// the edit has replaced. So a Source keeps the last editions of those files. The edit itself waits like a value without a TTL.
 
 const (
 	maxEditions    = 8

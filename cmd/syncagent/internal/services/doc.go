@@ -9,6 +9,10 @@
 //  4. Its command is Make. It makes the units (make.go), and fails unless the changed ones work (prove.go). The mirror then restores the
 //     earlier file and runs Make again, and other hosts hold the change.
 //
+// Make tries all changed definitions together. Each destination has a state directory of its own, which gets a savepoint. A mirror that
+// finds one keeps every file there before it first changes it, tests its own settings, and records a verdict. One write of root's memory
+// accepts all services; otherwise the savepoints are restored, also after a crash.
+//
 // Definitions run commands as root, so nothing that the agent says is believed without a signature. The mirror only times the steps: an
 // agent or another host can make it skip its check, so Make verifies again. Both take turns with the follower by a lock.
 package services

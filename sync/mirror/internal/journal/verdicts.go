@@ -23,7 +23,10 @@ import (
 // A later verdict replaces an earlier one, for instance when a trigger succeeds at its third attempt. A pass is forgotten unless other
 // hosts may ask for it. So a path without a change has passed, here or under an earlier release, but proves nothing.
 //
-// The verdict on a change whose files are not in place is in refusal.go.
+// A write that changes no file inherits the verdict of the files in place. Each value in a template has the verdict of the change that
+// brought it, so a later text does not erase its pass.
+//
+// The verdict on a change whose files are not in place, open or refused, is in refusal.go.
 
 // maxChanges is how many changes keep a verdict of their own. A host that is further behind finds no proof for the older ones, and tries
 // them itself.

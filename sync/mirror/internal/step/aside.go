@@ -18,7 +18,8 @@ import (
 // that is stopped too, later ones pass again, while its values wait to be replaced, retried or lifted. When the first change ends, the
 // oldest of them takes its place.
 //
-// A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups.
+// A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups: in halves
+// after a check, and otherwise one by one.
 //
 // A write is never split: if one of its values or deletes belongs to the stopped change, all do. Paths in this file are those of the source.
 
