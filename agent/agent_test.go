@@ -282,7 +282,7 @@ func TestAgentsReplicateAndMirror(t *testing.T) {
 	}
 	one.start()
 	two.config.Bootstrap = one.addresses()
-	dir, triggers := filepath.Join(t.TempDir(), "out"), t.TempDir()
+	dir, triggers := filepath.Join(t.TempDir(), "out"), privateDir(t)
 	two.config.Mirrors = []agent.MirrorConfig{{Name: "m", Prefix: "/certs", Dir: dir, Mode: "pull", TriggersDir: triggers}}
 	if err := os.Chmod(triggers, 0o755); err != nil {
 		t.Fatal(err)

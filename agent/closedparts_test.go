@@ -107,7 +107,7 @@ func TestTriggerMendedWhileTheAgentIsDown(t *testing.T) {
 	t.Parallel()
 	a := newWritingAgent(t, "web")
 	m := &a.config.Mirrors[0]
-	m.TriggersDir = t.TempDir()
+	m.TriggersDir = privateDir(t)
 	ran, file := filepath.Join(t.TempDir(), "ran"), filepath.Join(m.TriggersDir, "touch")
 	if err := os.WriteFile(file, []byte(`{"path": "/web", "comand": "typo"}`), 0o600); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -33,6 +34,9 @@ var built = sync.OnceValue(func() error {
 const quickExit = "atexit_sleep_ms=0"
 
 func TestMain(m *testing.M) {
+	if filepath.Ext(os.Args[0]) == ".test" { // as a command of a script, it keeps the umask that the script chose
+		syscall.Umask(0o022) // many users have 002, and triggers that a group may write are refused
+	}
 	_ = os.Setenv("GORACE", quickExit) // for the commands that tests run
 	_ = userfile.Umask()               // later, other tests would make files with the mask that it sets
 	testscript.Main(m, map[string]func(){"syncagent": main, "runner": runnerMain, "withoutfamily": withoutFamily})
