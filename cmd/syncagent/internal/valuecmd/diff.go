@@ -90,13 +90,11 @@ func runDiff(ctx context.Context, env *cli.Env, args []string, o valuediff.Optio
 
 // notAVersion returns the error for a second argument that names another path or a file.
 func notAVersion(path, other string) error {
-	file, isFile := strings.CutPrefix(other, "@")
-	second := shell.Quote(file)
-	if !isFile && strings.HasPrefix(other, "/") {
-		second = "<(syncagent get " + second + ")"
+	wrong := cli.Usagef("diff compares two versions of one path, not a path with another path or a file")
+	if strings.HasPrefix(other, "/") {
+		return wrong.WithHint("to compare these two: syncagent get %s | diff -u - <(syncagent get %s)", shell.Quote(path), shell.Quote(other))
 	}
-	return cli.Usagef("diff compares two versions of one path, not a path with another path or a file").
-		WithHint("to compare these two: syncagent get %s | diff -u - %s", shell.Quote(path), second)
+	return wrong.WithHint("to compare these two: syncagent get %s | diff -u - %s", shell.Quote(path), shell.Quote(strings.TrimPrefix(other, "@")))
 }
 
 // previous returns the version before the current one. If the path has no value, current is nil.
