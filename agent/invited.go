@@ -88,7 +88,8 @@ func (r *running) invitationAdvice() string {
 		return "the invitation admits this host once it reaches a member; if those under bootstrap are gone, name another: " +
 			"syncagent join @FILE --peer HOST:PORT, then syncagent reload"
 	case t.Expired(r.store.AgentTime()):
-		return "the invitation ended on " + t.Expires.Format(time.DateOnly) + ": give this host a new one from syncagent acl invite, and restart the agent"
+		return "the invitation ended on " + t.Expires.Format(time.DateOnly) + ": give this host a new one from " +
+			"`syncagent acl invite @GROUP --permanent --until 365d` (without --permanent for hosts that come and go), and restart the agent"
 	}
 	return "the invitation admits this host once it reaches a member; if those under bootstrap are gone, name another there, then syncagent reload"
 }

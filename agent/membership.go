@@ -1,10 +1,12 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,15 +32,18 @@ func (a *Agent) checkMembership(p *acl.Policy) {
 		a.alarms.Clear(alarmcode.NoMember, "")
 	case p.Revoked(self):
 		a.alarms.RaiseFor(cause.Revoked, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
+	case slices.ContainsFunc(p.File().Retired, func(r acl.Retired) bool { return r.Key == self }):
+		a.alarms.RaiseFor(cause.Retired, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d has retired the key of this host: no peer connects, and nothing is replicated", p.Serial()))
 	default:
-		a.alarms.RaiseFor(cause.Unlisted, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit()))
+		a.alarms.RaiseFor(cause.Unlisted, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit(p)))
 	}
 }
 
-// howToAdmit returns the command that admits this host.
-func (a *Agent) howToAdmit() string {
+// howToAdmit returns the command that admits this host. A key keeps the name that it has in the policy, which may be nil.
+func (a *Agent) howToAdmit(p *acl.Policy) string {
 	c := a.currentConfig()
-	return fleet.HowToAdmit(c.AgentName(), record.KeyOf(a.key).String())
+	self := record.KeyOf(a.key)
+	return fleet.HowToAdmit(cmp.Or(p.Alias(self), c.AgentName()), self.String())
 }
 
 // takeFirstPolicy gives an agent that has no policy the one that init wrote into or beside its configuration.
@@ -67,7 +72,7 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 		if len(r.config.Bootstrap) == 0 {
 			message += "; bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)"
 		}
-		advice := r.agent.howToAdmit()
+		advice := r.agent.howToAdmit(nil)
 		if r.invitation.Key != nil {
 			advice = r.invitationAdvice()
 		}

@@ -221,6 +221,7 @@ func (s *Store) checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey
 		}
 	}
 	if live >= i.Hosts {
+		i.Hosts = min(2*live, acl.MaxInvited) // the present hosts count for the new one too, once they have it
 		return fmt.Errorf("%w: all %d hosts of it are there; stop or retire some, or make another with `%s`", ErrInvitation, live, i.RenewCommand())
 	}
 	if stopped >= min(stoppedPerPlace*i.Hosts, acl.MaxInvited) { // nobody can check that a host has stopped

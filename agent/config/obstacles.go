@@ -203,7 +203,11 @@ func (c *Config) wayIn(self record.PublicKey, invitation Invitation, now time.Ti
 	}
 	switch {
 	case !until.IsZero() && now.After(until):
-		return fmt.Errorf("the invitation ended on %s, and admits no new host; `syncagent acl invite` makes another", until.Format(time.DateOnly))
+		renew := "`syncagent acl invite @GROUP --permanent --until 365d` (without --permanent for hosts that come and go)"
+		if known {
+			renew = "`" + terms.RenewCommand() + "`"
+		}
+		return fmt.Errorf("the invitation ended on %s, and admits no new host; %s makes another", until.Format(time.DateOnly), renew)
 	case len(c.Bootstrap) == 0 && !known:
 		return errNoBootstrap
 	}

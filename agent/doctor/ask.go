@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,6 +98,9 @@ func (d *diagnosis) alarms(s *apiv1.StatusResponse) {
 	}
 	if len(s.GetAlarms()) == 0 {
 		d.ok("alarms", "none")
+	}
+	for _, n := range s.GetNotices() {
+		d.warn(n.GetCode(), n.GetHint(), "%s", n.GetMessage())
 	}
 }
 
@@ -257,7 +261,13 @@ func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 func (d *diagnosis) policy(s *apiv1.StatusResponse, p *inforce.Policy) {
 	self, err := record.ParsePublicKey(s.GetPeerId())
 	if err != nil || !p.Member(self) {
-		d.fail("policy", fleet.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial)
+		hint := fleet.HowToAdmit(cmp.Or(p.All.AliasOf(self), s.GetName()), s.GetPeerId())
+		revoked := slices.ContainsFunc(p.All.Revoked, func(k acl.KeyLine) bool { return k.Key == self })
+		retired := p.All.AliasOf(self) != "" && !p.Live(self)
+		if revoked || retired {
+			hint = "its key cannot be admitted again: see the alarm " + alarmcode.NoMember
+		}
+		d.fail("policy", hint, "%s is not a member in the policy with serial %d", s.GetName(), p.Serial)
 		return
 	}
 	readers := 0

@@ -161,6 +161,7 @@ func (s *service) status() *apiv1.StatusResponse {
 	}
 	if p := s.Store.Policy(); p != nil {
 		r.PolicySerial, r.PolicyHash = p.Serial(), hashOf(p)
+		r.Notices = s.endingInvitations(p)
 	}
 	if h := s.Store.History(); !h.Measured.IsZero() {
 		r.OwnHistory = ownHistory(h)

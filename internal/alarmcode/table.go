@@ -31,6 +31,8 @@ var (
 		ByCause: map[string]string{
 			cause.Revoked: "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN " +
 				"--dir DIR)",
+			cause.Retired: "if that is a mistake, remove its `retired` line from the policy, and run syncagent acl apply FILE --drop; or set " +
+				"this host up again with a new key, and run syncagent acl admit NAME --replace",
 			cause.Unlisted: "if that is a mistake: syncagent acl admit NAME on the host with the admin key",
 		},
 	})
@@ -80,8 +82,8 @@ var (
 		Code:  "invitation",
 		Means: "other hosts reject the invitation of this host; the message says why",
 		Hint: "do what the message says; or, on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent " +
-			"acl pending lists it; or make a new invitation: syncagent acl invite @GROUP; then here: syncagent join @FILE, and " +
-			"restart the agent",
+			"acl pending lists it; or make a new invitation: syncagent acl invite @GROUP --permanent --until 365d (without " +
+			"--permanent for hosts that come and go); put it into the shared file, or run syncagent join @FILE here, and restart the agent",
 	})
 	PartClosed = define(Kind{
 		Code:  "part-closed",

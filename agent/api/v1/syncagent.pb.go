@@ -3327,7 +3327,9 @@ type StatusResponse struct {
 	// This agent is new and has not finished its first sync: it knows only the values that it has written itself.
 	NotSynced bool `protobuf:"varint,40,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
 	// For people: what a new agent waits for, or that a founder has met nobody. Empty after the first sync with another host.
-	Joining       []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
+	Joining []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
+	// What needs attention although nothing is wrong with this host, such as an invitation that ends. These have no since.
+	Notices       []*Alarm `protobuf:"bytes,42,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3540,6 +3542,13 @@ func (x *StatusResponse) GetNotSynced() bool {
 func (x *StatusResponse) GetJoining() []string {
 	if x != nil {
 		return x.Joining
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNotices() []*Alarm {
+	if x != nil {
+		return x.Notices
 	}
 	return nil
 }
@@ -5773,7 +5782,7 @@ type ShowRequest struct {
 	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// With one path: list the rules that apply there to this name, key or name in a certificate.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// Decide by this policy text alone, in place of the policy in force, and run its test lines.
+	// Decide by this policy text and the hosts of its invitations, in place of the policy in force, and run its test lines.
 	Draft         []byte `protobuf:"bytes,3,opt,name=draft,proto3" json:"draft,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10511,7 +10520,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12)\n" +
 	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x0f\n" +
-	"\rStatusRequest\"\xf4\x06\n" +
+	"\rStatusRequest\"\xa3\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -10543,7 +10552,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"ownHistory\x12\x1d\n" +
 	"\n" +
 	"not_synced\x18( \x01(\bR\tnotSynced\x12\x18\n" +
-	"\ajoining\x18) \x03(\tR\ajoining\"\x91\x01\n" +
+	"\ajoining\x18) \x03(\tR\ajoining\x12-\n" +
+	"\anotices\x18* \x03(\v2\x13.syncagent.v1.AlarmR\anotices\"\x91\x01\n" +
 	"\n" +
 	"OwnHistory\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12!\n" +
@@ -11383,173 +11393,174 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	57,  // 34: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	135, // 37: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	47,  // 38: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	135, // 39: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	56,  // 40: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	9,   // 41: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	54,  // 42: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	136, // 43: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	135, // 44: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	82,  // 45: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	85,  // 46: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	83,  // 47: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	84,  // 48: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	90,  // 49: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	85,  // 50: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	135, // 51: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	98,  // 52: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	97,  // 53: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	93,  // 54: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	94,  // 55: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	95,  // 56: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	96,  // 57: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	96,  // 58: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	97,  // 59: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	12,  // 60: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	12,  // 61: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	135, // 62: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	101, // 63: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	12,  // 64: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	105, // 65: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 66: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 67: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	13,  // 68: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	33,  // 69: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	107, // 70: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	12,  // 71: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	136, // 72: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	112, // 73: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 74: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	113, // 75: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 76: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	53,  // 77: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	131, // 78: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	115, // 79: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	122, // 80: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	10,  // 81: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	116, // 82: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	122, // 83: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 84: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 85: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	128, // 86: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	126, // 87: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	122, // 88: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	122, // 89: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	120, // 90: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	122, // 91: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	118, // 92: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	119, // 93: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 94: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 95: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	122, // 96: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	122, // 97: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	121, // 98: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	122, // 99: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	127, // 100: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	125, // 101: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	123, // 102: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	122, // 103: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	121, // 104: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	123, // 105: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	122, // 106: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 107: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 108: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 109: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 110: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 111: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 112: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 113: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 114: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 115: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 116: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 117: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 118: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 119: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 120: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 121: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 122: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 123: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 124: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 125: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 126: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 127: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 128: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 129: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 130: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 131: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 132: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 133: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 134: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 135: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 136: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 137: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 138: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 139: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 140: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 141: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 142: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 143: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 144: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 145: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 146: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 147: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 148: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 149: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 150: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 151: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 152: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 153: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 154: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 155: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 156: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 157: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 158: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 159: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 160: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 161: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 162: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 163: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 164: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 165: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 166: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 167: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 168: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 169: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 170: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 171: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 172: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 173: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 174: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 175: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 176: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 177: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 178: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 179: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 180: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 181: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 182: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 183: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 184: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 185: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 186: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 187: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 188: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 189: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 190: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 191: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 192: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 193: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 194: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 195: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 196: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 197: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 198: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	159, // [159:199] is the sub-list for method output_type
-	119, // [119:159] is the sub-list for method input_type
-	118, // [118:119] is the sub-list for extension type_name
-	117, // [117:118] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	135, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	135, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	136, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	135, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	135, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	98,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	97,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	93,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	94,  // 56: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	95,  // 57: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	96,  // 58: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	96,  // 59: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	97,  // 60: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	12,  // 61: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	12,  // 62: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	135, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	101, // 64: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	12,  // 65: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	105, // 66: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 67: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 68: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	13,  // 69: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	33,  // 70: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	107, // 71: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	12,  // 72: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	136, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	112, // 74: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 75: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	113, // 76: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 77: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	53,  // 78: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	131, // 79: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	115, // 80: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	122, // 81: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	10,  // 82: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	116, // 83: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	122, // 84: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 85: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 86: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	128, // 87: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	126, // 88: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	122, // 89: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	122, // 90: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	120, // 91: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	122, // 92: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	118, // 93: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	119, // 94: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 95: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 96: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	122, // 97: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	122, // 98: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	121, // 99: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	122, // 100: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	127, // 101: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	125, // 102: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	123, // 103: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	122, // 104: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	121, // 105: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	123, // 106: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	122, // 107: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 108: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 109: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 110: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 111: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 112: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 113: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 114: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 115: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 116: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 117: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 118: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 119: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 120: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 121: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 122: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 123: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 124: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 125: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 126: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 127: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 128: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 129: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 130: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 131: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 132: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 133: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 134: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 135: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 136: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 137: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 138: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 139: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 140: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 141: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 142: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 143: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 144: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 145: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 146: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 147: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 148: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 149: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 150: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 151: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 152: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 153: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 154: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 155: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 156: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 157: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 158: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 159: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 160: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 161: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 162: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 163: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 164: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 165: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 166: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 167: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 168: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 169: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 170: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 171: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 172: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 173: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 174: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 175: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 176: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 177: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 178: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 179: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 180: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 181: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 182: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 183: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 184: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 185: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 186: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 187: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 188: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 189: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 190: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 191: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 192: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 193: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 194: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 195: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 196: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 197: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 198: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 199: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	160, // [160:200] is the sub-list for method output_type
+	120, // [120:160] is the sub-list for method input_type
+	119, // [119:120] is the sub-list for extension type_name
+	118, // [118:119] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }

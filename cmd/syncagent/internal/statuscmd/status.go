@@ -61,7 +61,11 @@ func printStatus(env *cli.Env, s *apiv1.StatusResponse) {
 	}
 	fmt.Fprintf(env.Stdout, "%s  %s  syncagent %s, up %s\n", s.GetName(), s.GetPeerId(), s.GetVersion(),
 		time.Duration(s.GetUptimeS()*float64(time.Second)).Round(time.Second))
-	cli.Table(env.Stdout, nil, statusRows(env, s, env.Stdout.IsTerminal()))
+	rows := statusRows(env, s, env.Stdout.IsTerminal())
+	for _, n := range s.GetNotices() {
+		rows = append(rows, []string{"notice", n.GetMessage()}, []string{"", "  " + n.GetHint()})
+	}
+	cli.Table(env.Stdout, nil, rows)
 }
 
 // statusRows returns the table of a status. A terminal gets the mirrors first, and the internals of the store only with --verbose.
