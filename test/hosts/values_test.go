@@ -49,7 +49,7 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 			then: current + "web2: runuser -u shop cat /run/shop-secrets/db-password\n" +
 				"web2: ! runuser -u other cat /run/shop-secrets/db-password",
 		},
-		example{begins: "openssl rand", on: "web1", then: current + noLineFeed},
+		example{begins: "(umask 077", on: "web1", then: current + noLineFeed},
 		example{begins: "syncagent compact", on: "web1 web2", then: current},
 		example{begins: "for dir in", on: "web4"},
 		example{begins: "web1$ age", except: "age is not on these hosts"},
