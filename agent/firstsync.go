@@ -22,7 +22,8 @@ const (
 	lonelyWait   = 8 * time.Second        // the same while none does: the host's network may be just coming up
 	strangerWait = 2 * time.Second        // the same if it takes an admin to admit the host
 
-	startPoll = 50 * time.Millisecond
+	valuesWait = 2 * time.Second // for the next value, once all blocks are there
+	startPoll  = 50 * time.Millisecond
 )
 
 // openFirstSync finds out whether this host is new. It comes before the store is made.
@@ -75,10 +76,23 @@ func (r *running) concludeFirstSync(ctx context.Context, voided *voidedWrites) {
 			continue
 		}
 		voided.set(versions)
+		r.awaitFirstValues(ctx)
 		if err := r.firstSync.End(); err != nil {
 			log.Warn("end of the first sync not saved: this host waits for another one at its next start", "error", err)
 		}
 		return
+	}
+}
+
+// awaitFirstValues waits for the values that follow the blocks of the first sync, for as long as they keep coming. Otherwise the first
+// list would have only some of them. The store knows which ones it lacks after that.
+func (r *running) awaitFirstValues(ctx context.Context) {
+	fewest, since := r.store.Stats().Missing, time.Now()
+	for fewest > 0 && time.Since(since) < valuesWait && pause.For(ctx, startPoll) {
+		if missing := r.store.Stats().Missing; missing < fewest {
+			fewest = missing
+			since = time.Now()
+		}
 	}
 }
 

@@ -163,6 +163,9 @@ func (s *service) Written(ctx context.Context, r *connect.Request[apiv1.WrittenR
 		}
 		since = record.NewHLC(t.AsTime())
 	}
+	if err := s.checkKnowsValues(ctx); err != nil {
+		return err
+	}
 	snap, err := s.Store.Snapshot()
 	if err != nil {
 		return err
@@ -178,6 +181,15 @@ func (s *service) Written(ctx context.Context, r *connect.Request[apiv1.WrittenR
 		return err
 	}
 	return out.flush()
+}
+
+// checkKnowsValues keeps a new host from saying that a change of the policy concerns no value. One that is no member gets no values, and
+// may need that very change.
+func (s *service) checkKnowsValues(ctx context.Context) error {
+	if !s.Store.Policy().Member(s.Self) {
+		return nil
+	}
+	return kv.CheckSynced(ctx, s.Store, "/")
 }
 
 // batched sends what is gathered in message when it has grown enough.

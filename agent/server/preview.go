@@ -36,6 +36,9 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 	if err != nil {
 		return badPolicy(err)
 	}
+	if err := s.checkKnowsValues(ctx); err != nil {
+		return err
+	}
 	texts, err := s.textsAfterHandover(r.Msg.GetAdmins())
 	if err != nil {
 		return err

@@ -212,6 +212,11 @@ func (s *Service) WatchTo(ctx context.Context, r *apiv1.WatchRequest, out func(*
 	}
 	ctx, cancel := s.UntilStop(ctx)
 	defer cancel()
+	for CheckSynced(ctx, s.Store, "/") != nil { // the event "synced" would vouch for an empty store
+		if err := ctx.Err(); err != nil {
+			return streamError(ctx, err)
+		}
+	}
 	w := newWatcher(ctx, s.Store, out)
 	return streamError(ctx, w.run(crdtstore.WatchOptions{Prefixes: prefixes, Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable()}))
 }

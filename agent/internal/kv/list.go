@@ -157,13 +157,17 @@ func (b *Reading) count(ctx context.Context) (n int64, err error) {
 	return n - hidden, err
 }
 
-// Count serves the number of entries below a prefix.
+// Count serves the number of entries below a prefix. It fails on a new host: unlike a list, a number cannot say that it is incomplete.
 func (s *Service) Count(ctx context.Context, r *connect.Request[apiv1.CountRequest]) (*connect.Response[apiv1.CountResponse], error) {
+	unknown := errIfUnsynced(s.Store, r.Msg.GetPrefix()) // before the snapshot
 	b, err := s.Open(ctx, r.Msg.GetPrefix())
 	if err != nil {
 		return nil, err
 	}
 	defer b.Close()
+	if unknown != nil {
+		return nil, unknown
+	}
 	n, err := b.count(ctx)
 	return Respond(&apiv1.CountResponse{Count: n}, err)
 }

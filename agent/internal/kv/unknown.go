@@ -65,8 +65,17 @@ func (s *Service) checkFiles(ctx context.Context, path string) error {
 	if !s.Files || !s.direct && s.Store.Policy() == nil { // the error of the policy says more
 		return nil
 	}
-	untilArrived(ctx, func() bool { return Unsynced(s.Store) })
-	if Unsynced(s.Store) {
+	return CheckSynced(ctx, s.Store, path)
+}
+
+// CheckSynced waits briefly for the first sync of a new host, and then returns an error about a path.
+func CheckSynced(ctx context.Context, s Store, path string) error {
+	untilArrived(ctx, func() bool { return Unsynced(s) })
+	return errIfUnsynced(s, path)
+}
+
+func errIfUnsynced(s Store, path string) error {
+	if Unsynced(s) {
 		return &crdtstore.UnknownError{Path: path, Reason: crdtstore.NotSynced}
 	}
 	return nil
@@ -101,6 +110,13 @@ func unknownError(unknown *crdtstore.UnknownError, err error) *api.Error {
 func (s *Service) openChecked(ctx context.Context, r *apiv1.ListRequest) (b *Reading, gaps *apiv1.Gaps, err error) {
 	if err := checkScope(r); err != nil {
 		return nil, nil, err
+	}
+	// Without a check, the answer of a new host could not say that it is incomplete. Writers ask for names and paths, and must not fail.
+	wantsAll := r.GetCheck() == apiv1.Check_CHECK_UNSPECIFIED && !r.GetNames() && len(r.GetPaths()) == 0
+	if wantsAll && s.Store.Policy() != nil {
+		if err := CheckSynced(ctx, s.Store, r.GetPrefix()); err != nil {
+			return nil, nil, err
+		}
 	}
 	untilArrived(ctx, func() bool {
 		if b != nil {

@@ -190,12 +190,12 @@ func countPaths(ctx context.Context, env *cli.Env, words []string) error {
 	if err != nil {
 		return err
 	}
+	missing := api.AwaitedError(prefix, env.Awaited(ctx, prefix), false) // first, so that what arrives meanwhile is counted
 	r, err := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: prefix})
 	if err != nil {
 		return err
 	}
 	env.Show(map[string]any{"prefix": prefix, "count": r.GetCount()}, func() { fmt.Fprintln(env.Stdout, r.GetCount()) })
-	missing := api.AwaitedError(prefix, env.Awaited(ctx, prefix), false)
 	if missing != nil {
 		env.Warn("the count is incomplete: %v", missing)
 	}
