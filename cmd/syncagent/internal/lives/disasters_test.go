@@ -26,7 +26,9 @@ func (l *life) longPowerCut() bool {
 		l.switchOff(31 * time.Minute)
 	}
 	l.grace = false
-	for _, h := range l.where(func(h *host) bool { return h.member() && h.invitation != nil && !h.running() }) {
+	for _, h := range l.where(func(h *host) bool {
+		return h.member() && h.invitation != nil && h.invitation != l.shared && !h.running()
+	}) {
 		l.t.Log(h.name, "is overdue")
 		h.out, h.overdue, h.outAt = true, true, l.writes
 	}

@@ -109,7 +109,7 @@ func (l *life) invite() bool {
 		return false
 	}
 	group := pick(l, []string{core, web, web})
-	i := slices.IndexFunc(l.invitations, func(i *invitation) bool { return i.group == group && !i.ended })
+	i := slices.IndexFunc(l.invitations, func(i *invitation) bool { return i.group == group && !i.ended && i != l.shared })
 	if i < 0 {
 		r := l.sign(l.anyLive(), "acl", "invite", group, "--until", "3650d", "--away", fmt.Sprint(awayDays, "d"), "-o", "json")
 		made := decode[struct{ Name, Invitation string }](l.t, r)[1] // after the policy
@@ -180,13 +180,17 @@ func (l *life) comeBack() bool {
 // restart starts a host with the address of a running member: all that it knew may be gone.
 func (l *life) restart(h *host) {
 	l.t.Log(h.name, "starts")
-	h.run("join", "@"+filepath.Join(h.dir, "network.token"), "--peer", l.anyLive().address())
+	if h.plainName != "" {
+		h.setBootstrap(l.anyLive())
+	} else {
+		h.run("join", "@"+filepath.Join(h.dir, "network.token"), "--peer", l.anyLive().address())
+	}
 	h.start()
 }
 
 // reinstall gives a named host a new key, at the same address.
 func (l *life) reinstall() bool {
-	old := pick(l, l.where(func(h *host) bool { return h.member() && h.invitation == nil && l.spare(h) }))
+	old := pick(l, l.where(func(h *host) bool { return h.member() && h.invitation == nil && h.plainName == "" && l.spare(h) }))
 	if old == nil || !old.running() && len(l.live()) >= mostLive {
 		return false
 	}
@@ -220,7 +224,7 @@ func (l *life) newDisk() bool {
 func (l *life) rename() bool {
 	h, at := l.anyLive(), l.anyLive()
 	name := fmt.Sprint("renamed", l.writes)
-	if h.invitation == nil {
+	if h.invitation == nil && h.plainName == "" {
 		text := regexp.MustCompile(`\b`+h.name+`\b`).ReplaceAllString(at.run("acl", "show").stdout, name)
 		l.insist(at, "acl", "apply", l.newFile(text+"\n"))
 		h.name = name

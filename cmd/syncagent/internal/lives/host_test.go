@@ -2,6 +2,7 @@ package lives
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,6 +42,7 @@ type machine struct {
 	place   int
 	dir     string
 	setName string // in place of the name in the configuration
+	chains  int    // in place of that limit
 
 	api *http.Transport // nil: the agent does not run
 	end func()
@@ -62,7 +64,7 @@ func (m *machine) load() (agent.Config, error) {
 		overrides["name"] = m.setName
 	}
 	c, err := agent.LoadConfig(m.config(), overrides)
-	c.API.HTTP, c.Store.MinFree, c.Limits.PeerOrigins = "", 16<<20, chains
+	c.API.HTTP, c.Store.MinFree, c.Limits.PeerOrigins = "", 16<<20, cmp.Or(m.chains, chains)
 	return c, err
 }
 
@@ -96,7 +98,19 @@ func (m *machine) addCommands(env *cli.Env, root *cobra.Command) {
 	root.AddCommand(hostcmd.AgentOf(env, m.newAgent))
 }
 
+// start returns when the agent tells systemd that it has started.
 func (m *machine) start() {
+	failed := m.launch()
+	select {
+	case <-m.ready:
+	case err := <-failed:
+		m.api = nil
+		m.t.Fatalf("the agent of %s does not start: %v", m.dir, err)
+	}
+}
+
+// launch starts the agent, and waits for nothing. The channel gets its result.
+func (m *machine) launch() <-chan error {
 	m.ready = make(chan struct{})
 	a, err := m.newAgent(agent.Config{}, agent.Options{Version: "test"})
 	must(m.t, err)
@@ -109,12 +123,8 @@ func (m *machine) start() {
 			m.t.Errorf("the agent of %s: %v", m.dir, err)
 		}
 	}
-	select {
-	case <-m.ready:
-		m.connect()
-	case err := <-done:
-		m.t.Fatalf("the agent of %s does not start: %v", m.dir, err)
-	}
+	m.connect()
+	return done
 }
 
 // stop is what SIGTERM does. It may be called twice.

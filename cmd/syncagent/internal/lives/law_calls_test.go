@@ -53,6 +53,9 @@ func (m *machine) call(name, request string) result {
 	must(m.t, err)
 	r.Header.Set("Content-Type", kind)
 	answer, err := m.RoundTrip(r)
+	if err != nil && streams && ctx.Err() != nil {
+		return result{line: name + " " + request}
+	}
 	must(m.t, err)
 	defer answer.Body.Close()
 	data, err := io.ReadAll(answer.Body)

@@ -76,12 +76,28 @@ func (tr *trial) views() []values {
 // shows checks that the output has the values whose paths begin with some text, as far as the subject may read them, and no others.
 func shows(begins string) check {
 	return func(tr *trial, r result) error {
+		if tr.isNew && saysItIsNew(r) {
+			return nil
+		}
 		got := valuesIn(r.stdout)
 		if slices.ContainsFunc(tr.views(), func(v values) bool { return slices.Equal(got, v.pick(begins, tr.readable)) }) {
 			return nil
 		}
 		return fmt.Errorf("it gives %q, want %q", got, secondRound.pick(begins, tr.readable))
 	}
+}
+
+// saysItIsNew reports whether an answer says that the host has yet to sync.
+func saysItIsNew(r result) bool {
+	return strings.Contains(r.stderr, "first sync") || regexp.MustCompile(`"not_synced": ?true`).MatchString(r.stdout)
+}
+
+// watches is shows for a watch, which on a new host may not have begun yet.
+func watches(tr *trial, r result) error {
+	if tr.isNew && r.stdout == "" {
+		return nil
+	}
+	return shows("")(tr, r)
 }
 
 // gives checks that the output has these values of the two rounds, and no others.
@@ -401,7 +417,7 @@ func admitsGaps(tr *trial, r result) error {
 	has := func(field string) bool {
 		return regexp.MustCompile(`"` + field + `\w*": ?"?[1-9]`).MatchString(r.stdout)
 	}
-	if tr.awaits && !has("missing") || tr.reads != "all" && !has("withheld") {
+	if tr.awaits && !has("missing") || tr.reads != "all" && !has("withheld") || tr.isNew && !has("missing") && !saysItIsNew(r) {
 		return errors.New("it does not tell that the host lacks values")
 	}
 	return nil

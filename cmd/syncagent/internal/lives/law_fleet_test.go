@@ -24,7 +24,11 @@ type situation struct {
 	cutOff    bool
 	compacted bool // the first values have left the history, and their author has compacted
 	late      bool // it joins after they have left the history
+	isNew     bool // it has an invitation and a first policy, and has not finished its first sync
 }
+
+// rejoins reports whether the subject starts with an empty store right before each row.
+func (s situation) rejoins() bool { return s.isNew && !s.cutOff }
 
 var situations = []situation{
 	{name: "sees everything", reads: "all", knowsAll: true},
@@ -34,6 +38,8 @@ var situations = []situation{
 	{name: "is cut off", reads: "all", knowsAll: true, cutOff: true},
 	{name: "has compacted", reads: "all", compacted: true},
 	{name: "joined late", reads: "all", late: true},
+	{name: "has just joined", reads: "all", isNew: true},
+	{name: "is new and has reached nobody", reads: "all", isNew: true, cutOff: true},
 }
 
 // values are those of a trial, by their paths below its prefix. An empty one is absent.
@@ -105,7 +111,7 @@ func newFleet(t *testing.T, s situation, withSystemd bool) *fleet {
 	})
 	f.trials = trialsOf(f, withSystemd)
 	if len(f.trials) == 0 {
-		t.Skip("-law.only selects no row")
+		t.Skip("no row is selected")
 	}
 	f.depot = f.newHost("depot")
 	f.depot.run("init", "--name", "depot", "--listen", wire.TCPAddress(f.depot.place))
@@ -113,7 +119,7 @@ func newFleet(t *testing.T, s situation, withSystemd bool) *fleet {
 	f.depot.identify()
 	f.applyPolicy()
 	f.web = f.admit("web")
-	if !s.late {
+	if !s.late && !s.isNew {
 		f.subject = f.admit("subject")
 	}
 
@@ -135,6 +141,7 @@ func newFleet(t *testing.T, s situation, withSystemd bool) *fleet {
 
 func (f *fleet) newHost(name string) *host {
 	h := &host{machine: &machine{t: f.t, network: f.network, place: len(f.hosts), dir: filepath.Join(f.dir, name)}, name: name}
+	h.chains = chains + len(f.trials) // each empty store begins one
 	f.hosts = append(f.hosts, h)
 	return h
 }
@@ -148,6 +155,32 @@ func (f *fleet) admit(name string) *host {
 	h.start()
 	f.agree(f.hosts...)
 	return h
+}
+
+// inviteSubject starts the subject with what a shared file gives a host: a permanent invitation, and a policy that has it.
+func (f *fleet) inviteSubject() {
+	invitation := f.newFile("invitation", f.depot.run("acl", "invite", "@subject", "--permanent").stdout)
+	f.agree(f.hosts...)
+	h := f.newHost("subject")
+	f.subject = h
+	if f.cutOff {
+		f.isolate(h)
+	}
+	h.run("join", "@"+invitation, "--name", h.name, "--listen", wire.TCPAddress(h.place), "--peer", f.depot.address())
+	c, err := h.load()
+	must(f.t, err)
+	policy := decode[struct{ Signed []byte }](f.t, f.depot.call("Policy.Show", "{}"))[0].Signed
+	must(f.t, os.WriteFile(c.PolicyFile(), policy, 0o600))
+	h.start()
+	h.key = decode[identity](f.t, h.look("id"))[0].Key
+}
+
+// rejoin empties the subject's store, and starts it. The next command is the first that it serves.
+func (f *fleet) rejoin() {
+	f.agree(f.hosts...)
+	f.subject.stop()
+	must(f.t, os.RemoveAll(filepath.Join(f.subject.dir, "data")))
+	f.subject.launch()
 }
 
 // applyPolicy gives the hosts their rights. No other host than the subject may read /private.
@@ -259,6 +292,8 @@ func (f *fleet) arrange() {
 		}
 	case f.late:
 		f.subject = f.admit("subject")
+	case f.isNew:
+		f.inviteSubject()
 	case f.cutOff:
 		f.isolate(f.subject)
 		f.until(func() string {
@@ -325,7 +360,7 @@ func (f *fleet) agree(hosts ...*host) {
 		for _, h := range hosts {
 			s := h.status()
 			if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 || len(h.connected()) < len(hosts)-1 {
-				return fmt.Sprintf("%s has not caught up: %+v", h.name, s)
+				return fmt.Sprintf("%s, connected to %v, has not caught up: %+v, want %+v", h.name, h.connected(), s, first)
 			}
 		}
 		return ""

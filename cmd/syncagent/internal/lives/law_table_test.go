@@ -104,7 +104,7 @@ var table = []row{
 	{of: "ls", line: "ls $P --values", promise: "it lists all that the host may read", atOnce: shows("")},
 	{of: "count", line: "count $P", promise: "it counts all that the host may read", atOnce: counts},
 	{of: "history", line: "history $P/sec/b -o json", promise: "it lists the newest version", atOnce: prints("$NEW")},
-	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: shows("")},
+	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: watches},
 	{of: "export", line: "export $P $D/out.jsonl", promise: "the file has all that the host may read", before: writes("out.jsonl", "earlier"), atOnce: inFiles("out.jsonl", copies)},
 	{of: "export", line: "export $P/typo $D/out.jsonl", promise: "the prefix exists", before: writes("out.jsonl", "earlier"), refused: true},
 	{of: "mirror", line: "mirror $P $D/out --once --state-dir $D/state", promise: "the directory has all that the host may read", atOnce: inFiles("out", hasNewest)},
@@ -168,7 +168,7 @@ var table = []row{
 
 	// Looking at hosts.
 	{of: "status", line: "status -o json", promise: "it tells of values that the host lacks", atOnce: admitsGaps},
-	{of: "hosts", line: "hosts -o json --timeout 1s", promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject"`)},
+	{of: "hosts", line: "hosts -o json --timeout 1s", promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject`)},
 	{of: "hosts", line: "hosts $P --timeout 1s -o json", promise: "all readers have the newest versions", remote: true, atOnce: allHaveNewest},
 	{of: "hosts", line: "hosts $P/sec/b --timeout 1s -o json", promise: "all readers have the newest version", remote: true, atOnce: allHaveNewest},
 	{of: "peers", line: "peers -o json", promise: "it lists the other hosts", atOnce: prints("$DEPOT")},
@@ -220,7 +220,7 @@ var table = []row{
 	{of: "KV.Download", request: `{"path":"$P/sec/new"}`, promise: "it gives the value", atOnce: gives(secondRound["sec/new"]), always: notFoundIsTrue},
 	{of: "KV.List", request: `{"prefix":"$P","values":true}`, promise: "it lists all that the host may read", atOnce: shows("")},
 	{of: "KV.Count", request: `{"prefix":"$P"}`, promise: "it counts all that the host may read", atOnce: counts},
-	{of: "KV.Watch", request: `{"prefixes":["$P"],"values":true}`, promise: "it gives all that the host may read", atOnce: shows("")},
+	{of: "KV.Watch", request: `{"prefixes":["$P"],"values":true}`, promise: "it gives all that the host may read", atOnce: watches},
 	{of: "KV.History", request: `{"path":"$P/sec/b"}`, promise: "it lists the newest version", atOnce: prints("$NEW")},
 	{of: "KV.Known", request: `{"versions":[{"path":"$P/sec/new","version":"$OLD"}]}`, promise: "it reports no delete of a value that exists", atOnce: lacks("deleted")},
 	{of: "KV.Rollout", request: `{"path":"$P/pub/a","timeout":"1s"}`, promise: "it lists the readers", atOnce: prints(`"depot"`, `"web"`)},
@@ -239,7 +239,7 @@ var table = []row{
 		promise: "status lists the mirror", atOnce: sees("subject", "status -o json", prints("$D/out"))},
 	{of: "Storage.Compact", request: `{}`, promise: "no value changes", effect: unchanged},
 	{of: "Work.Progress", request: `{}`, promise: "it reports only work that runs", atOnce: lacks("doing")},
-	{of: "Fleet.Hosts", request: `{"timeout":"1s"}`, promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject"`)},
+	{of: "Fleet.Hosts", request: `{"timeout":"1s"}`, promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject`)},
 	{of: "Fleet.Waiting", request: `{}`, promise: "it lists only hosts that wait", atOnce: lacks("name")},
 	{of: "Policy.Show", request: `{}`, promise: "it gives the policy in force", atOnce: hasPolicyHash},
 	{of: "Policy.Log", request: `{}`, promise: "it lists the policy in force", atOnce: hasPolicyHash},
@@ -342,7 +342,7 @@ func newToken(tr *trial) { tr.notes["TOKEN"] = tr.must(tr.subject, "token --admi
 func grantsWeb(tr *trial) {
 	tr.notes["SERIAL"] = fmt.Sprint(tr.subject.status().Serial)
 	editsPolicy("depot peer", "depot peer\nweb $P write")(tr)
-	tr.must(tr.subject, "acl apply $D/policy -y --admin-key $ADMIN")
+	tr.must(tr.subject, "acl apply $D/policy --drop --admin-key $ADMIN") // a new host cannot tell that nothing is lost
 }
 
 // beginsRollout leaves a rollout after its first step. The depot begins it, if the subject can learn of that.
@@ -359,7 +359,7 @@ func beginsRollout(tr *trial) {
 // haltsMirror replaces the directory of a mirror on the subject.
 func haltsMirror(tr *trial) {
 	mirrorsOn("subject", "$P")(tr)
-	if tr.reads == "none" {
+	if tr.reads == "none" || tr.isNew { // it has no files
 		return
 	}
 	must(tr.t, os.Rename(tr.mirrorDir(tr.subject), tr.file("replaced")))
@@ -377,7 +377,8 @@ func haltsMirror(tr *trial) {
 func checkTellsOfGaps(tr *trial, _ result) error {
 	r := tr.on(tr.depot, "restore-backup --dry-run $D/backup")
 	fails, warns := r.code != cli.ExitOK, strings.Contains(r.stderr, "warning")
-	if fails != tr.awaits || warns != (tr.awaits || tr.reads != "all") {
+	lacksValues := tr.awaits || tr.isNew
+	if fails != lacksValues || warns != (lacksValues || tr.reads != "all") {
 		return errors.New(r.String())
 	}
 	return nil

@@ -106,8 +106,16 @@ func trialsOf(f *fleet, withSystemd bool) (all []*trial) {
 		if r.systemd != withSystemd || !strings.Contains(r.of, *only) {
 			continue
 		}
+		asksOwnStore := strings.Contains(r.line+r.request, "$P") && !r.remote && !r.client
+		if f.rejoins() && !asksOwnStore { // each start takes time, and the other new host runs these rows
+			continue
+		}
 		for runs := 1; runs <= 2; runs++ {
-			if runs == 2 || r.effect != nil {
+			needed := runs == 2 || r.effect != nil
+			if f.rejoins() {
+				needed = runs == 1
+			}
+			if needed {
 				all = append(all, &trial{row: r, fleet: f, name: fmt.Sprintf("r%03d-%d", i, runs), runs: runs, notes: map[string]string{}})
 			}
 		}
@@ -200,6 +208,10 @@ func (tr *trial) runOnce() {
 	must(tr.t, os.MkdirAll(tr.file(""), 0o700))
 	if first && tr.before != nil {
 		tr.before(tr)
+	}
+	if tr.rejoins() {
+		tr.rejoin()
+		defer tr.agree(tr.hosts...)
 	}
 	files := tr.files("")
 	tr.subject.takeCalls()

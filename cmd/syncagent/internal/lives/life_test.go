@@ -43,14 +43,15 @@ type life struct {
 	deck        []event // that have not had their turn
 	hosts       []*host // all that ever were
 	invitations []*invitation
-	admins      []string // the files of the present keys
-	files       int      // made so far
-	forked      bool     // two admins have changed the policy, and nobody has merged yet
-	grace       bool     // a host may have been off within the last hour, and then still counts overdue hosts as members
+	shared      *invitation // of the one file for all hosts; nil: there is none
+	admins      []string    // the files of the present keys
+	files       int         // made so far
+	forked      bool        // two admins have changed the policy, and nobody has merged yet
+	grace       bool        // a host may have been off within the last hour, and then still counts overdue hosts as members
 }
 
 // newLife makes a network of one host, with two admins. It ends with the test.
-func newLife(t *testing.T, seed uint64) *life {
+func newLife(t *testing.T, seed uint64, oneFile bool) *life {
 	dir, err := os.MkdirTemp("", "life") // the name of a test is too long for a socket
 	must(t, err)
 	l := &life{model: newModel(), kinds: events, t: t, dice: rand.New(rand.NewPCG(seed, 0)), dir: dir, network: wire.New(places, 5*time.Millisecond, seed)}
@@ -64,16 +65,27 @@ func newLife(t *testing.T, seed uint64) *life {
 	})
 	first := l.newHost(core)
 	second, secondID := l.newKey(first)
-	first.run("init", "--name", first.name, "--listen", wire.TCPAddress(first.place), "--admin", secondID)
-	l.admins = []string{l.newFile(""), second}
-	must(t, os.Rename(filepath.Join(first.dir, "admin.key"), l.admins[0]))
-	first.start()
-	first.identify()
+	found := l.foundByInit
+	if oneFile {
+		found = l.foundByFile
+		l.kinds = slices.Concat(events, []event{{"grow", (*life).grow}, {"rebuild", (*life).rebuild}})
+	}
+	l.admins = []string{found(first, secondID), second}
 	l.sign(first, "acl", "apply", l.edited(first, "@hosts   /  rw\n", rules))
 	for range 20 { // so that the cost of a young network does not depend on a few dice
 		l.write(first)
 	}
 	return l
+}
+
+// foundByInit starts the host that makes the network, and returns the file of the admin key.
+func (l *life) foundByInit(first *host, secondAdmin string) string {
+	first.run("init", "--name", first.name, "--listen", wire.TCPAddress(first.place), "--admin", secondAdmin)
+	admin := l.newFile("")
+	must(l.t, os.Rename(filepath.Join(first.dir, "admin.key"), admin))
+	first.start()
+	first.identify()
+	return admin
 }
 
 // newHost returns an empty machine at a new address.

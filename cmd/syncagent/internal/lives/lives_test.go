@@ -62,25 +62,29 @@ func TestLives(t *testing.T) {
 	testslow.Mark(t)
 	first := testseed.For(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				l := newLife(t, seed)
-				if *steps > len(events) {
-					l.kinds = slices.Concat(events, disasters)
-				}
-				l.goOn(*steps / 10)
-				young := l.weigh()
-				l.goOn(*steps - *steps/10)
-				for measure, old := range l.weigh() {
-					t.Logf("%s: %d, and %d after ten times as many events", measure, young[measure], old)
-					if old > 10*young[measure] {
-						t.Errorf("%s: these grow faster than the life", measure)
-					}
-				}
-				l.revokeInFullPolicy()
+		for name, oneFile := range map[string]bool{"host by host": false, "from one file": true} {
+			t.Run(fmt.Sprint(seed, " ", name), func(t *testing.T) {
+				bubble.Test(t, func(t *testing.T) { newLife(t, seed, oneFile).pass() })
 			})
-		})
+		}
 	}
+}
+
+// pass lets the whole life happen.
+func (l *life) pass() {
+	if *steps > len(events) {
+		l.kinds = slices.Concat(l.kinds, disasters)
+	}
+	l.goOn(*steps / 10)
+	young := l.weigh()
+	l.goOn(*steps - *steps/10)
+	for measure, old := range l.weigh() {
+		l.t.Logf("%s: %d, and %d after ten times as many events", measure, young[measure], old)
+		if old > 10*young[measure] {
+			l.t.Errorf("%s: these grow faster than the life", measure)
+		}
+	}
+	l.revokeInFullPolicy()
 }
 
 // goOn lets so many events happen, with writes between them. Every kind has its turn before any has another.
@@ -93,7 +97,9 @@ func (l *life) goOn(steps int) {
 		e := l.deck[0]
 		l.deck = l.deck[1:]
 		for len(l.live()) < 3 { // most events need some hosts
-			pick(l, []func() bool{l.join, l.invite})()
+			if !l.grow() {
+				pick(l, []func() bool{l.join, l.invite})()
+			}
 		}
 		l.write(l.anyLive())
 		l.write(l.anyLive())

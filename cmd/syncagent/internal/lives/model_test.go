@@ -21,6 +21,7 @@ type host struct {
 	*machine
 	name, key, group string
 	invitation       *invitation // by which it came; nil: the policy names it
+	plainName        string      // that it got the shared file with; empty: it has a configuration of its own
 
 	gone    bool // its disk is destroyed
 	out     bool // it is retired, revoked or overdue
