@@ -49,13 +49,13 @@ func warnOfWayBack(env *cli.Env, who string, i acl.Invitation, adminKey string) 
 	}
 	// Hosts that have come and gone cannot get a new invitation, and a revocation would void what they wrote.
 	spread := "give it to new hosts in place of the old one"
-	end := "retire"
+	end := "syncagent acl retire " + shell.Quote(i.Name)
 	if i.Permanent {
 		spread = "put it in place of the old one on every other host, and restart the agents: see docs/fleet.md"
-		end = "revoke"
+		end = "syncagent acl revoke " + shell.Quote(i.Name)
 	}
 	env.Warn("with the invitation %s, %s can join again under a new key until %s, and read what %s may read",
 		i.Name, who, i.Until.Format(time.DateOnly), i.Group)
-	env.Hint("if it had that invitation, replace the invitation before any secret:\n  %s%s > invitation\n  # %s\n  syncagent acl %s %s%s",
-		i.RenewCommand(), withKey, spread, end, shell.Quote(i.Name), withKey)
+	env.Hint("if it had that invitation, replace the invitation before any secret:\n  %s%s > invitation\n  # %s\n  %s%s",
+		i.RenewCommand(), withKey, spread, end, withKey)
 }
