@@ -30,7 +30,7 @@ func TestPackages(t *testing.T) {
 		"rpm": {
 			tools: []string{"rpmbuild", "rpm"}, file: "syncagent-1.2.3-1.aarch64.rpm",
 			list: func(file string) []string { return []string{"rpm", "-qplv", file} },
-			rows: []string{`-rwxr-xr-x +1 root +root .* /usr/bin/syncagent\n`, `-rw-r--r-- +1 root +root .* /etc/syncagent/syncagent.yaml\n`, `/usr/share/zsh/site-functions/_syncagent\n`},
+			rows: []string{`-rwxr-xr-x +1 root +root .* /usr/bin/syncagent\n`, `-rw------- +1 root +root .* /etc/syncagent/syncagent.yaml\n`, `/usr/share/zsh/site-functions/_syncagent\n`},
 		},
 		"tar": {
 			tools: []string{"tar", "gzip"}, file: "syncagent-1.2.3-linux-arm64.tar.gz",
