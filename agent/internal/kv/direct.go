@@ -100,19 +100,21 @@ func (d *Direct) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv
 // View calls fn with a Direct whose reads are all of one state of the store, and returns the cursor of that state. Fn may make one
 // call at a time.
 func (d *Direct) View(fn func(*Direct) error) (cursor string, err error) {
+	unsynced := Unsynced(d.service.Store) // a sync that ends later does not fill this snapshot
 	snap, err := d.service.Store.Snapshot()
 	if err != nil {
 		return "", err
 	}
 	defer snap.Close()
 	cursor = snap.Cursor()
-	return cursor, fn(NewDirect(oneState{d.service.Store, sharedSnapshot{snap, cursor}}))
+	return cursor, fn(NewDirect(oneState{d.service.Store, sharedSnapshot{snap, cursor}, unsynced}))
 }
 
 // oneState is a store whose snapshots are all the same one.
 type oneState struct {
 	Store
-	snap sharedSnapshot
+	snap     sharedSnapshot
+	unsynced bool
 }
 
 func (s oneState) Snapshot() (Snapshot, error) { return s.snap, nil }

@@ -15,6 +15,7 @@ type (
 	FullStore interface {
 		Store
 		modeKeeper
+		newStore
 	}
 	// FullSnapshot is a Snapshot of that store.
 	FullSnapshot interface {
@@ -31,8 +32,13 @@ type (
 	}
 )
 
-// An embedded interface hides the optional methods, so sharedSnapshot passes each on.
-var _ FilesSnapshot = sharedSnapshot{}
+// An embedded interface hides the optional methods, so the types of Direct.View pass on those that read.
+var (
+	_ newStore      = oneState{}
+	_ FilesSnapshot = sharedSnapshot{}
+)
+
+func (s oneState) Unsynced() bool { return s.unsynced }
 
 func (s sharedSnapshot) ChangedAfter(cursor string) ([]string, error) {
 	return changedAfter(s.Snapshot, cursor)
