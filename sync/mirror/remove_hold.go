@@ -12,7 +12,7 @@ import (
 // Why files stay that the source does not show.
 const (
 	whyLate      = "the store does not know of the version in this file: it stays until that has caught up"
-	whyUnsure    = "the file was there before the mirror, and waits until this host has learnt from another one whether the path has a value"
+	whyUnsure    = "the file was there before the mirror, and waits a few seconds for this host to sync with another one"
 	whyFound     = "it is not in the store any more, and since the mirror lost its journal nobody can tell whether it was edited here"
 	whyWithdrawn = "the policy no longer lets this host read it, and nobody deleted it"
 )

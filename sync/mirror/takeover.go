@@ -35,6 +35,7 @@ func (at *site) succeed(i plan.Item) succession {
 	s.old, s.info = at.dir.top.Predecessor(s.at, at.makersOfRoot)
 	switch {
 	case !s.old.Valid:
+	case s.first && stillLost(s.kept, s.old): // a rollback has put a copy in place of the file
 	case s.first:
 		s.kept = at.keptAtFirst(i, s.old)
 	default:
@@ -65,8 +66,7 @@ func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 		k = k.WithModeOf(old)
 	}
 	counts := i.OnDisk.SameAsBase || at.o.keepsEdits() || at.o.File != ""
-	stillLost := k.Lost && int(old.UID) == os.Geteuid()
-	if !counts || stillLost || old.Usual && !k.Owned {
+	if !counts || stillLost(k, old) || old.Usual && !k.Owned {
 		return k
 	}
 	next := k.WithOwnerOf(old)
@@ -79,6 +79,9 @@ func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 	}
 	return next
 }
+
+// stillLost reports whether a file belongs to this process only because that could not give it the kept owner.
+func stillLost(k plan.Kept, old plan.Predecessor) bool { return k.Lost && int(old.UID) == os.Geteuid() }
 
 // sameContent records that the old file has the content of the version. If that is a secret, its owner knows it already.
 func (s *succession) sameContent(d plan.Desired) {
@@ -141,8 +144,8 @@ func (pl *placer) inheritAttributes(i plan.Item, s succession, staged fsys.File)
 	}
 }
 
-// reportLostOwner reports a file as long as it lacks the owner or group that the process could not give it. A single run does not
-// fail for a file that everybody can still read.
+// reportLostOwner reports a file as long as it lacks the owner or group that the process could not give it. A single run only
+// warns, since scripts rely on its exit code, unless its one file is private.
 func (at *site) reportLostOwner(path string, k plan.Kept) {
 	if !k.Lost {
 		return
@@ -153,7 +156,8 @@ func (at *site) reportLostOwner(path string, k plan.Kept) {
 	}
 	why := fmt.Sprintf("the file is written, but this process may not keep its owner %s, so it belongs to %s",
 		ownerName(k.UID, k.GID), ownerName(now.UID, now.GID))
-	if at.once && now.Mode&0o004 != 0 {
+	onePrivateFile := at.o.File != "" && now.Mode&0o004 == 0
+	if at.once && !onePrivateFile {
 		at.todo.noteLostOwner(path, why)
 		return
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/fsys"
 )
 
@@ -91,14 +93,29 @@ func TestNobodyGetsASecretByMakingItsFile(t *testing.T) {
 // groupsOnlyDisk lets the process set the group of a file, but not its owner.
 type (
 	groupsOnlyDisk struct{ fsys.OS }
-	groupsOnlyDir  struct{ oneModeDir }
+	groupsOnlyDir  struct{ fsys.Dir }
 	groupsOnlyFile struct{ fsys.File }
 )
 
 func (d groupsOnlyDisk) OpenDir(path string) (fsys.Dir, error) {
 	dir, err := d.OS.OpenDir(path)
-	return groupsOnlyDir{oneModeDir{dir}}, err
+	return groupsOnlyDir{dir}, err
 }
+
+func (d groupsOnlyDir) OpenDir(name string) (fsys.Dir, error) {
+	dir, err := d.Dir.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return groupsOnlyDir{dir}, nil
+}
+
+func (d groupsOnlyDir) Rename(name string, to fsys.Dir, as string) error {
+	return d.Dir.Rename(name, to.(groupsOnlyDir).Dir, as)
+}
+
+// Link fails as it does for the file of another user.
+func (groupsOnlyDir) Link(string, fsys.Dir, string) error { return unix.EPERM }
 
 func (d groupsOnlyDir) Open(name string, flag int, mode fs.FileMode) (fsys.File, error) {
 	f, err := d.Dir.Open(name, flag, mode)
@@ -112,30 +129,92 @@ func (f groupsOnlyFile) Chown(uid, gid int) error {
 	return f.File.Chown(uid, gid)
 }
 
+// warnsOfOwner runs the mirror once without the right to set owners, and reports whether it names a lost one.
+func (b *bench) warnsOfOwner() (bool, error) {
+	m := b.mirror()
+	m.disk = groupsOnlyDisk{}
+	err := m.Once(b.t.Context())
+	return strings.Contains(strings.Join(m.Status().Notes, " "), "may not keep its owner"), err
+}
+
 func TestOwnerThatCannotBeKeptIsReported(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
 	b := newBench(t)
-	once := func() error {
-		m := b.mirror()
-		m.disk = groupsOnlyDisk{}
-		return m.Once(t.Context())
+	expectWarning := func(when string, want bool) {
+		if warns, err := b.warnsOfOwner(); err != nil || warns != want {
+			t.Errorf("%s: warns %v, %v", when, warns, err)
+		}
 	}
 	b.existing("a", "1", 7, 8, 0o640)
 	b.src.write(put("/p/a", "1"))
-	must(t, once())
+	expectWarning("same content", false)
 	for _, text := range []string{"2", "3"} {
 		b.src.write(put("/p/a", text))
-		for range 2 {
-			if err := once(); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "may not keep its owner") {
-				t.Errorf("version %s: %v", text, err)
-			}
-		}
+		expectWarning(text, true)
+		expectWarning(text+" again", true)
 		b.expect(map[string]string{"a": text})
 		b.expectAttrs(text, "a", "0:8 0640")
 	}
 	b.opt.Owner = "0"
-	must(t, once())
+	expectWarning("with an owner", false)
+}
+
+func TestOwnerThatARollbackLosesIsReported(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for _, takenOver := range []bool{false, true} {
+		b := newBench(t)
+		b.existing("a", "good", 7, 8, 0o640)
+		if takenOver {
+			b.src.write(put("/p/a", "good"))
+			b.mustOnce()
+		}
+		b.opt.Trial = []string{"grep", "-q", "good", b.path("a")}
+		b.src.write(put("/p/a", "bad"))
+		if _, err := b.warnsOfOwner(); !errors.Is(err, ErrIncomplete) {
+			t.Fatal(err)
+		}
+		b.expectAttrs("after the rollback", "a", "0:8 0640")
+		b.src.write(put("/p/a", "good again"))
+		if warns, err := b.warnsOfOwner(); err != nil || !warns {
+			t.Errorf("taken over %v: warns %v, %v", takenOver, warns, err)
+		}
+	}
+}
+
+// cutOffSource has not synced since its start, and knows only the paths that it has.
+type cutOffSource struct{ *fakeSource }
+
+func (s cutOffSource) Absences(_ context.Context, versions map[string]record.Version) (map[string]Absence, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	absences := map[string]Absence{}
+	for path, v := range versions {
+		if v.IsZero() || s.history[path] == nil {
+			absences[path] = Late
+		}
+	}
+	return absences, nil
+}
+
+func TestFirstRunWorksOnAHostThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.src.write(put("/p/page", "production"), put("/p/default", "1"))
+	b.src.write(del("/p/default"))
+	for _, rel := range []string{"page", "default", "own"} {
+		b.write(rel, "local")
+	}
+	m := b.twoWay()
+	m.src = cutOffSource{b.src}
+	if got := steps(t, m); got != "remove /p/default, put /p/own, replace /p/page" {
+		t.Error(got)
+	}
+	must(t, m.Once(t.Context()))
+	want := map[string]string{"page": "production", "own": "local"}
+	b.expect(want)
+	b.expectSource(want)
 }
 
 func TestPreviewNamesModesAndOwners(t *testing.T) {

@@ -146,6 +146,9 @@ func (j *Journal) BaseAfter(t Undo, left bool) (b plan.Base, based bool, err err
 		b, err = t.Old.Base()
 	}
 	now, written := j.Base(t.Path)
+	if now.Kept.Lost { // the file that comes back may be a copy, which lacks the owner too
+		b.Kept = now.Kept
+	}
 	if !left || t.Old == nil && !written {
 		return b, t.Old != nil, err
 	}

@@ -77,6 +77,9 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 		return err
 	}
 	absences, err := s.o.Dir.Causes(ctx, versions)
+	if err == nil {
+		err = s.decideFound(ctx, absences)
+	}
 	if err == nil && s.o.Composer == nil {
 		err = s.noteRollouts(ctx, absences)
 	}
@@ -91,6 +94,35 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	}
 	s.causes = causes
 	return err
+}
+
+// syncGrace is how long a mirror that keeps running gives its agent to sync. Other hosts may have written while that was off.
+const syncGrace = 5 * time.Second
+
+// decideFound replaces Late, for files from before the first run, by what the source has now. A host that is cut off would
+// otherwise never publish them. The source still refuses to write over a value that is on its way.
+func (s *Stepper) decideFound(ctx context.Context, absences map[string]Cause) error {
+	if !s.o.Once && time.Since(s.began) < syncGrace {
+		return nil
+	}
+	asked := map[string]record.Version{}
+	for path, why := range absences {
+		b, _ := s.o.Journal.Base(s.relative(path))
+		if why == Late && b.Adopted() && !b.Found.IsZero() {
+			asked[path] = record.Version{HLC: 1} // any write or delete is later
+		}
+	}
+	causes, err := s.o.Dir.Causes(ctx, asked)
+	if err != nil {
+		return err
+	}
+	for path := range asked {
+		absences[path] = causes[path]
+		if causes[path] == Late {
+			absences[path] = Cause(plan.Never)
+		}
+	}
+	return nil
 }
 
 // overdue returns the relative paths of those files whose time is over. The journal may lack their last renewals.

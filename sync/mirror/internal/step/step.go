@@ -105,6 +105,7 @@ type Stepper struct {
 
 	split bool // a rollout hides a part of the change in the last plan
 
+	began      time.Time           // of the session
 	plannedAt  time.Time           // when the last plan began
 	probed     time.Time           // see noteProbe
 	failedLast bool                // the same
@@ -123,7 +124,7 @@ type Stepper struct {
 
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
 func New(o Options) *Stepper {
-	s := &Stepper{o: o, retry: true, refusedNow: map[string]bool{}}
+	s := &Stepper{o: o, retry: true, began: time.Now(), refusedNow: map[string]bool{}}
 	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Attempt.Last {
 		s.step = step{whole: true, change: now.Attempt.Change}
 	}
