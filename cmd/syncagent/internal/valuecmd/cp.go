@@ -22,7 +22,7 @@ type copyOptions struct {
 
 const targetHelp = `TARGET is the new path; if it ends in a slash, the value keeps its name below it. With -r,
 PREFIX/a/b becomes TARGET/a/b, with or without a slash. A target keeps its mode if the source has
-none, and a private target never gets a wider one.
+none. A warning names each target whose mode becomes wider.
 
 Without -f, nothing is written if a target has another value, mode or expiry (exit code 6).
 Nothing is written either if this host may not read all of the source, or still waits for some of it.`

@@ -35,11 +35,10 @@ type transfer struct {
 
 // pair is a value and the path that it goes to.
 type pair struct {
-	source  *apiv1.Entry
-	path    string
-	target  *apiv1.Entry // what the path has, without the value; nil: nothing, or with force unknown
-	same    bool         // the target has the content, mode and expiry that it would get
-	private uint32       // the mode that the path keeps, because that of the source would let more users in; 0: none
+	source *apiv1.Entry
+	path   string
+	target *apiv1.Entry // what the path has, without the value; nil: nothing, or with force unknown
+	same   bool         // the target has the content, mode and expiry that it would get
 }
 
 // Limits of the pairs that are compared at a time.
@@ -96,12 +95,12 @@ func (t *transfer) plan(ctx context.Context) (plan, error) {
 			taken.add(p.path)
 		}
 		targets.add(p.path, p.target == nil)
-		if p.private != 0 {
-			warning := fmt.Sprintf("%s keeps its private mode %04o, although %s has %04o; `syncagent put --mode` sets another",
-				p.path, p.private, p.source.GetPath(), p.source.GetMode())
-			all.warnings = append(all.warnings, warning)
-		} else if widens(p.target.GetMode(), p.source.GetMode()) {
-			warning := fmt.Sprintf("%s had the mode %04o, and gets the wider one of %s", p.path, p.target.GetMode(), p.source.GetPath())
+		old, err := t.widenedMode(ctx, p)
+		if err != nil {
+			return err
+		}
+		if old != 0 {
+			warning := fmt.Sprintf("%s had the mode %04o, and gets the wider one of %s", p.path, old, p.source.GetPath())
 			all.warnings = append(all.warnings, warning)
 		}
 		if t.keeps(p) {
@@ -255,9 +254,6 @@ func (t *transfer) keeps(p pair) bool { return p.same && (!t.move || p.source.Ge
 func (t *transfer) put(p pair) *apiv1.PutRequest {
 	put := putLike(p.path, p.source)
 	put.Value = p.source.GetValue()
-	if p.private != 0 {
-		put.Mode = &p.private
-	}
 	if !t.force {
 		put.IfAbsent, put.IfVersion = p.target == nil, p.target.GetVersion()
 	}
@@ -268,26 +264,21 @@ func deleteOf(path, version string) *apiv1.Op {
 	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, IfVersion: version}}}
 }
 
-// sharedBits let the group and others read or write.
-const sharedBits = 0o066
-
-// widens reports whether a mode lets more users read or write than the old one, and exposes whether that was private. 0 is no mode.
-func widens(old, mode uint32) bool  { return old != 0 && mode&^old&sharedBits != 0 }
-func exposes(old, mode uint32) bool { return old&0o004 == 0 && widens(old, mode) }
-
-// keepPrivate sets p.private. A path has its mode even after a delete.
-func (t *transfer) keepPrivate(ctx context.Context, p *pair) (err error) {
-	old := p.target.GetMode()
-	if p.target == nil && p.source.GetMode()&sharedBits != 0 {
+// widenedMode returns the mode of the target if that of the source lets more users read or write, or else 0. A path has its mode even
+// after a delete.
+func (t *transfer) widenedMode(ctx context.Context, p pair) (old uint32, err error) {
+	shared := p.source.GetMode() & 0o066
+	old = p.target.GetMode()
+	if p.target == nil && shared != 0 {
 		old, err = valuediff.LastMode(ctx, t.env, p.path)
 	}
-	if exposes(old, p.source.GetMode()) {
-		p.private = old
-	}
 	if code := api.CodeOf(err); code == api.CodeDenied || code == api.CodeNotArrived { // readTargets has judged that
-		return nil
+		return 0, nil
 	}
-	return err
+	if shared&^old == 0 {
+		return 0, err
+	}
+	return old, err
 }
 
 // expires returns when the source expires, and the zero time for never.
@@ -309,9 +300,6 @@ func (t *transfer) eachPair(ctx context.Context, fn func(pair) error) error {
 		}
 		for _, p := range page {
 			if err := cmp.Or(t.check(p), ctx.Err()); err != nil {
-				return err
-			}
-			if err := t.keepPrivate(ctx, &p); err != nil {
 				return err
 			}
 			if err := fn(p); err != nil {
@@ -396,7 +384,7 @@ func (t *transfer) readTargets(ctx context.Context, page []pair) error {
 
 // sameValue reports whether a copy of a would leave b as it is.
 func sameValue(a, b *apiv1.Entry) bool {
-	mode := a.Mode == nil || a.GetMode() == b.GetMode() || exposes(b.GetMode(), a.GetMode())
+	mode := a.Mode == nil || a.GetMode() == b.GetMode()
 	content := bytes.Equal(a.GetValue(), b.GetValue()) && bytes.Equal(a.GetLargeId(), b.GetLargeId())
 	return content && a.GetSize() == b.GetSize() && mode && proto.Equal(a.GetExpires(), b.GetExpires())
 }
