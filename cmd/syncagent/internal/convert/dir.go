@@ -39,7 +39,7 @@ func (d Dir) Read(fn func(*Value) error) error {
 		}
 		if path.Dir(name) != dir {
 			dir = path.Dir(name)
-			shelter = d.shelter(name)
+			shelter = d.Shelter(name)
 		}
 		return d.File(name, func(v *Value) error {
 			v.Shelter = shelter
@@ -48,8 +48,8 @@ func (d Dir) Read(fn func(*Value) error) error {
 	})
 }
 
-// shelter returns the Value.Shelter of a file.
-func (d Dir) shelter(name string) string {
+// Shelter returns the Value.Shelter of a file.
+func (d Dir) Shelter(name string) string {
 	dir := shelterOf(name, func(dir string) bool {
 		info, err := d.Lstat(dir)
 		return err == nil && IsPrivate(info.Mode())

@@ -89,10 +89,12 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	if err != nil {
 		return err
 	}
-	prefix, changes, err := writer.ChangesFrom(ctx, env, prefix, o.from, o.remove)
+	found, err := writer.ChangesFrom(ctx, env, prefix, o.from, o.remove)
 	if err != nil {
 		return err
 	}
+	prefix = found.Prefix
+	changes := found.List
 	if len(changes) == 0 {
 		env.Note("nothing to do: the values below %s are those of %s", prefix, o.from)
 		return nil
@@ -101,7 +103,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return err
 	}
 	if o.preview.Diff {
-		return printDiffs(ctx, o.preview.Printer(env), changes)
+		return printDiffs(ctx, o.preview.Printer(env), found)
 	}
 	for _, change := range changes {
 		verb := "put"
@@ -124,8 +126,9 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	return takeSteps(ctx, env, s, o.probe)
 }
 
-func printDiffs(ctx context.Context, printer valuediff.Printer, changes []rollout.Change) (err error) {
-	for _, c := range changes {
+func printDiffs(ctx context.Context, printer valuediff.Printer, changes writer.Changes) (err error) {
+	for _, c := range changes.List {
+		printer := printer.Hiding(changes.Secret(c))
 		if c.Remove {
 			err = printer.Delete(ctx, c.Path)
 		} else {

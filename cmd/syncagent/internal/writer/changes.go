@@ -17,29 +17,42 @@ import (
 	"syncagent/internal/shell"
 )
 
+// Changes are what a rollout changes.
+type Changes struct {
+	Prefix    string
+	List      []rollout.Change
+	sheltered map[string]bool // paths whose files are in a private directory
+}
+
+// Secret reports whether a diff must hide the content of a change, whatever its mode. A deleted value may have come from the same
+// private directory as others.
+func (c Changes) Secret(change rollout.Change) bool {
+	return c.sheltered[change.Path] || change.Remove && len(c.sheltered) > 0
+}
+
 // ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
 // does. If from is a file, prefix is its path, and the prefix above it is returned. A file that an import would leave out is an error,
 // because a partial change could do harm.
-func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove bool) (string, []rollout.Change, error) {
+func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove bool) (Changes, error) {
 	info, err := os.Stat(from)
 	if err != nil {
-		return "", nil, cli.ReadFailure("new files", from, err)
+		return Changes{}, cli.ReadFailure("new files", from, err)
 	}
 	dir, target := from, ""
 	if !info.IsDir() {
 		if remove || prefix == "/" {
-			return "", nil, cli.Usagef("%s is a file: name the path that it is for, and leave out --delete", from)
+			return Changes{}, cli.Usagef("%s is a file: name the path that it is for, and leave out --delete", from)
 		}
 		dir, target, prefix = filepath.Dir(from), prefix, path.Dir(prefix)
 	}
 	files, err := convert.OpenDir(dir, false)
 	if err != nil {
-		return "", nil, cli.ReadFailure("directory", dir, err)
+		return Changes{}, cli.ReadFailure("directory", dir, err)
 	}
 	defer files.Close() //nolint:errcheck // read only
 	i, err := NewImporter(&Writer{env: env, hold: true}, prefix, ImportOptions{Delete: remove}, dir)
 	if err != nil {
-		return "", nil, err
+		return Changes{}, err
 	}
 	have := map[string]bool{}
 	var judge func(*apiv1.Gaps) error
@@ -47,20 +60,27 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		judge = func(gaps *apiv1.Gaps) error { return CannotDelete(prefix, gaps) }
 	}
 	if err := i.below(ctx, judge, func(path string) { have[path], i.rest[hashOf(path)] = true, struct{}{} }); err != nil {
-		return "", nil, err
+		return Changes{}, err
 	}
-	take := func(v *convert.Value) error { return i.take(ctx, v) }
+	sheltered := map[string]bool{}
+	take := func(v *convert.Value) error {
+		if v.Shelter != "" {
+			sheltered[record.Join(prefix, v.Name)] = true
+		}
+		return i.take(ctx, v)
+	}
 	if target == "" {
 		i.dir = dir
 		err = files.Read(take)
 	} else {
 		for at := range have {
 			if strings.HasPrefix(at, target+"/") {
-				return "", nil, cli.Usagef("%s has values below it, and %s is one file", target, from).
+				return Changes{}, cli.Usagef("%s has values below it, and %s is one file", target, from).
 					WithHint("name the path of the file: %s", record.Join(target, filepath.Base(from)))
 			}
 		}
 		err = files.File(filepath.Base(from), func(v *convert.Value) error {
+			v.Shelter = files.Shelter(v.Name)
 			v.Name = path.Base(target)
 			return take(v)
 		})
@@ -69,17 +89,17 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		err = i.compareBatch(ctx)
 	}
 	if err != nil {
-		return "", nil, err
+		return Changes{}, err
 	}
 	i.noteRemarks()
 	i.modes.print(env)
 	if i.report == (importReport{}) {
-		return "", nil, cli.Usagef("%s has no files", from).
+		return Changes{}, cli.Usagef("%s has no files", from).
 			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))
 	}
 	if remove {
 		if err := i.deleteRest(ctx); err != nil {
-			return "", nil, err
+			return Changes{}, err
 		}
 	}
 	var changes []rollout.Change
@@ -91,7 +111,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		}
 	}
 	slices.SortFunc(changes, func(a, b rollout.Change) int { return strings.Compare(a.Path, b.Path) })
-	return prefix, changes, collision(have, changes)
+	return Changes{prefix, changes, sheltered}, collision(have, changes)
 }
 
 // collision returns an error if a change makes a path both a file and a directory: hosts would not have the file. After are the paths
