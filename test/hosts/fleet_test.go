@@ -77,7 +77,7 @@ func TestFleet(t *testing.T) {
 
 const (
 	newCertificate = "mkdir -p www; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=www -keyout www/privkey.pem -out www/fullchain.pem"
-	servedByAll    = "for host in web1 web2 web3; do curl -fsS --cacert www/fullchain.pem --connect-to www:443:$host:443 https://www/; done"
+	servedByAll    = "for host in web1 web2 web3; do curl -sS --cacert www/fullchain.pem --connect-to www:443:$host:443 https://www/; done"
 )
 
 // TestFirstBoot rebuilds a host again and again. Its script waits for nothing but the start, and must find the fleet's values.
