@@ -119,7 +119,7 @@ func (h *host) load(shown *apiv1.ShowResponse) (err error) {
 func (h *host) unnotedInvitation() error {
 	invitation, unread := h.cfg.ReadInvitation()
 	if unread == nil && !slices.Contains(h.Invitations, publicKeyOf(invitation.Key)) {
-		return errors.New("this host has another invitation than when it opted in: if that is right, run `syncagent services enable`")
+		return fmt.Errorf("%w by the invitation that it opted in with, and it has another one now: if that is right, run `syncagent services enable`", errNoMember)
 	}
 	return nil
 }
