@@ -394,7 +394,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return certificates.Run(ctx) })
 	group.Go(func() error { return repeat(ctx, guardInterval, r.clock.Look) })
 	a.checkNames(time.Now())
-	group.Go(func() error { return repeat(ctx, retryInterval, a.checkNames) })
+	group.Go(func() error { return repeat(ctx, retryInterval, a.recheckNames) })
 	group.Go(func() error { return repeat(ctx, guardInterval, r.saveAlias) })
 	policies := alarm.Policies{Peers: r.clock.Peers, Serial: func() uint64 { return r.store.Policy().Serial() }, Alarms: a.alarms}
 	group.Go(func() error { return repeat(ctx, guardInterval, policies.Look) })

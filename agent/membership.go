@@ -80,6 +80,13 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 	}
 }
 
+// recheckNames is checkNames for settings that have not changed. Only the users and groups of this host may have.
+func (a *Agent) recheckNames(now time.Time) {
+	if c := a.currentConfig(); len(c.LocalRules)+len(c.Triggers) > 0 {
+		a.checkNames(now)
+	}
+}
+
 // checkNames raises an alarm for each user or group that local rules and triggers name and this host lacks: the rule is
 // for nobody, and the command fails. A mode of the socket in decimal is reported here, too. The socket's group and mirrors
 // report themselves.
@@ -90,6 +97,7 @@ func (a *Agent) checkNames(time.Time) {
 		return strings.HasPrefix(key, "local_rules") || strings.HasPrefix(key, "triggers") || key == config.SocketMode
 	}
 	c, missing := a.currentConfig(), map[string]bool{}
+	c.Invitation, c.NetworkToken, c.FirstPolicy = "", "", "" // they have no names, and signatures are slow to check
 	for _, f := range c.Check().Missing() {
 		if f.Key == config.SocketMode {
 			f.Message += ", then restart the agent"

@@ -10,6 +10,16 @@ import (
 // Unsynced reports whether Options.FirstSync is pending.
 func (s *Store) Unsynced() bool { return s.options.FirstSync.Pending() }
 
+// AwaitFirstSync returns when Unsynced is false, or ctx ends.
+func (s *Store) AwaitFirstSync(ctx context.Context) {
+	if s.Unsynced() {
+		select {
+		case <-s.options.FirstSync.Ended():
+		case <-ctx.Done():
+		}
+	}
+}
+
 // ConcludeFirstSync returns when the store shows all blocks that have come, by the policy that has come, and has them on disk. The result
 // has the last version of each path that this host has written, and which that policy does not allow.
 func (s *Store) ConcludeFirstSync(ctx context.Context) (voided map[string]record.Version, err error) {

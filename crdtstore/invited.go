@@ -53,6 +53,7 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 // keepAlive publishes the heartbeats of this host and notes its first sync, until ctx ends.
 func (s *Store) keepAlive(ctx context.Context) {
 	for {
+		s.loop.Admissions.Flush()
 		next := heartbeatLook
 		if err := s.publishHeartbeat(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("no heartbeat published", "error", err)

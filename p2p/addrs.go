@@ -17,17 +17,25 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 )
 
-const saveRest = 200 * time.Millisecond // between two times that the address book is saved: in a common start all records are new
+const (
+	// Between two times that the address book is saved: in a common start all records are new. The more it has, the less one matters.
+	saveRest          = 200 * time.Millisecond
+	saveRestPerRecord = 100 * time.Millisecond
+	saveRestMost      = 10 * time.Second
+
+	askEvery = 30 * time.Second // one member is asked for the records that this host has missed
+)
 
 // addrExchange keeps the address book current: it signs the addresses of this host, and passes records between members.
 //
-// Its goroutine is saveLoop; Node.tickLoop calls announce and tidy. It has no lock: the book has its own.
+// Its goroutine is saveLoop; Node.tickLoop calls look, announce and tidy. It has no lock: the book has its own.
 type addrExchange struct {
 	me         identity
 	configured []ma.Multiaddr // Options.Announce
@@ -38,6 +46,12 @@ type addrExchange struct {
 	wakeDialer func()
 	log        *slog.Logger
 	unsaved    pause.Signal // the book may have changed
+
+	// Only look uses these. The first three are as of its last call.
+	connected []*session
+	members   int
+	records   int
+	asked     time.Time
 }
 
 func parseAnnounce(announce []string) (addrs []ma.Multiaddr, err error) {
@@ -117,14 +131,14 @@ func (ax *addrExchange) announce() {
 	}
 }
 
-// recordsFor picks address records of members to send to a peer, first those of connected ones: most others may be dead. Ours goes
+// recordsFor picks address records of members that a peer does not hold, first those of connected ones: most others may be dead. Ours goes
 // with hello.
-func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
+func (ax *addrExchange) recordsFor(to peer.ID, held map[codec.RecordMark]bool) (out [][]byte) {
 	add := func(id peer.ID) {
 		if len(out) == codec.MaxRecords || id == to || id == ax.me.id {
 			return
 		}
-		if r, _ := ax.book.Get(id); len(r.Addrs) > 0 {
+		if r, _ := ax.book.Get(id); len(r.Addrs) > 0 && !held[codec.MarkOf(r.Signed)] {
 			out = append(out, r.Signed)
 		}
 	}
@@ -140,13 +154,57 @@ func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
 	return out
 }
 
-// noteConnected tells the book which members are connected, so that they are the first to be dialled after a restart.
-func (ax *addrExchange) noteConnected() {
-	var ids []peer.ID
-	for _, s := range ax.sessions.members() {
-		ids = append(ids, s.id)
+// held lists the records of this host for codec.FrameHeld.
+func (ax *addrExchange) held() (marks []byte) {
+	for _, r := range ax.book.All() {
+		mark := codec.MarkOf(r.Signed)
+		marks = append(marks, mark[:]...)
 	}
-	ax.book.Meet(ids)
+	return marks
+}
+
+// serveHeld sends a member records that it lacks.
+func (ax *addrExchange) serveHeld(s *session, payload []byte) error {
+	s.addrsServed.Store(true)
+	held, err := codec.ParseMarks(payload)
+	if len(held) > 0 {
+		ax.send(s, held)
+	}
+	return err
+}
+
+// serveEarlier sends records to a member of an earlier release, once. It cannot ask for them.
+func (ax *addrExchange) serveEarlier(s *session) {
+	if !s.addrsServed.Swap(true) {
+		ax.send(s, nil)
+	}
+}
+
+func (ax *addrExchange) send(s *session, held map[codec.RecordMark]bool) {
+	for _, signed := range ax.recordsFor(s.id, held) {
+		s.records.put(signed, len(signed))
+	}
+}
+
+// look tells the book which members are connected, so that they are the first to be dialled after a restart. It also asks one of them
+// for records: now and then, and as long as some are missing and there is progress.
+func (ax *addrExchange) look(now time.Time) {
+	connected := ax.sessions.sorted()
+	members, records := len(ax.replica.Rights().Members()), ax.book.Len()
+	changed := members != ax.members || records != ax.records || !slices.Equal(connected, ax.connected)
+	ax.connected, ax.members, ax.records = connected, members, records
+	if changed {
+		ids := make([]peer.ID, len(connected))
+		for i, s := range connected {
+			ids[i] = s.id
+		}
+		ax.book.Meet(ids)
+	}
+	due := changed && records < members || now.Sub(ax.asked) >= askEvery
+	if due && len(connected) > 0 && len(connected) < members-1 {
+		ax.asked = now
+		connected[rand.IntN(len(connected))].tell(codec.FrameHeld, ax.held())
+	}
 }
 
 // tidy has the book forget the peers that are not to be kept, and saves it.
@@ -204,7 +262,7 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 	case !isMember || !ax.book.Keep(id, r):
 	case k == ax.me.public:
 		ax.announce() // signs the present addresses with a still later date
-	case id == from && len(last.Addrs)+len(r.Addrs) > 0: // a host that never listened is no news to others
+	case id == from && len(last.Addrs)+len(r.Addrs) > 0 && ax.isNews(from, last): // a host that never listened is no news to others
 		ax.forwardRecord(signed, from)
 	default:
 		ax.unsaved.Notify()
@@ -213,11 +271,22 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 	return nil
 }
 
+// isNews reports whether other members are likely to lack the record that a peer has brought of itself. The first hosts that a new member
+// reaches spread its record. If all did that, a join would cost the square of their number.
+func (ax *addrExchange) isNews(from peer.ID, last addrbook.Record) bool {
+	s := ax.sessions.of(from)
+	if hasMoved := last.Signed != nil; hasMoved || s == nil {
+		return true
+	}
+	return !s.further || s.peerStage() != firstsync.Synced
+}
+
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
 func (ax *addrExchange) saveLoop(ctx context.Context) {
 	for ax.unsaved.Wait(ctx) {
 		ax.saveBook()
-		pause.For(ctx, saveRest)
+		spare := time.Duration(max(0, ax.book.Len()-neighbours))
+		pause.For(ctx, min(saveRest+spare*saveRestPerRecord, saveRestMost))
 	}
 }
 

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/sec"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
@@ -138,9 +140,13 @@ func (ad *admission) proofLoop(ctx context.Context) {
 	var next, stuckSince time.Time
 	report := ad.alarm.onChange(alarmcode.PeerUnknown)
 	for pause.For(ctx, offerEvery) {
-		peers, message := ad.sessions.all(), ""
+		var peers []*session
+		if len(ad.sessions.sorted()) == 0 {
+			peers = ad.sessions.all()
+		}
+		message := ""
 		switch {
-		case len(peers) == 0 || len(ad.sessions.members()) > 0 || !ad.isMember():
+		case len(peers) == 0 || !ad.isMember():
 			stuckSince = time.Time{}
 		case time.Now().Before(next):
 			continue
@@ -287,9 +293,23 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 			continue
 		}
 		err = ad.handshaker.asStranger(ctx, s)
+		if err == nil && ad.gate.joining.Load() && ad.isMember() {
+			ad.connectTo(ctx, s)
+		}
 		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
 			return err
 		}
 	}
 	return err
+}
+
+// connectTo connects to the member that has just admitted this host. If that fails, the dialer finds it again.
+func (ad *admission) connectTo(ctx context.Context, s sec.SecureConn) {
+	at, err := manet.FromNetAddr(s.RemoteAddr())
+	if err == nil {
+		err = ad.dialer.Connect(ctx, s.RemotePeer(), []ma.Multiaddr{at})
+	}
+	if err != nil {
+		ad.log.Debug("not connected after the handshake", "peer", s.RemotePeer(), "err", err)
+	}
 }

@@ -27,6 +27,7 @@ import (
 const (
 	foundAfter  = 5 * time.Second // members dial a bootstrap address that does not answer more often
 	surveyFirst = time.Second     // between two surveys; later a tenth of the time that has passed, up to foundAfter
+	busyRest    = 6               // times as long as a survey of busy hosts took: the longest pause after it
 )
 
 // founder looks for the network while this host knows of none, and founds it if there is none. Founding declares an empty store to be
@@ -74,17 +75,43 @@ func (fo *founder) lookAgain() {
 }
 
 func (fo *founder) run(ctx context.Context) {
+	defer fo.gate.queued.Store(false)
 	began := time.Now()
+	var busy retry
 	for ctx.Err() == nil && fo.stages.stage() == firstsync.Alone {
-		next := time.After(min(max(surveyFirst, time.Since(began)/10), foundAfter))
-		if fo.admission.isMember() && !fo.gate.Paused() { // else admission.joinLoop looks
-			fo.last.Store(new(fo.survey(ctx)))
-			due := ctx.Err() == nil && time.Since(began) >= foundAfter
-			if due && fo.isCandidate() && fo.obstacle() == "" {
-				fo.found()
-			}
+		next := time.Now().Add(min(max(surveyFirst, time.Since(began)/10), foundAfter))
+		if fo.shouldSurvey() && !time.Now().Before(busy.after) {
+			fo.look(ctx, began, &busy)
 		}
-		fo.wake.WaitOr(ctx, next)
+		fo.wake.WaitOr(ctx, time.After(time.Until(next)))
+	}
+}
+
+// shouldSurvey reports whether a survey is the next step. A host that is no member asks by admission.joinLoop, and the first member that
+// it connects to is about to say whether there is a network.
+func (fo *founder) shouldSurvey() bool {
+	if !fo.admission.isMember() || fo.gate.Paused() || fo.gate.joining.Load() {
+		return false
+	}
+	connected := fo.sessions.sorted()
+	return len(connected) != 1 || connected[0].peerStage() != firstsync.Unknown
+}
+
+// look makes a survey, and founds the network if it may. A host that was too busy gets ever more time: many new hosts that keep
+// asking would leave it none for any of them.
+func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
+	asked := time.Now()
+	answers := fo.survey(ctx)
+	fo.last.Store(&answers)
+	took := time.Since(asked)
+	allBusy := len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
+	fo.gate.queued.Store(allBusy)
+	if allBusy {
+		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))
+	}
+	due := ctx.Err() == nil && time.Since(began) >= foundAfter
+	if due && fo.isCandidate() && fo.obstacle() == "" {
+		fo.found()
 	}
 }
 
@@ -174,7 +201,7 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 	stage, obstacle := fo.stages.stage(), fo.obstacle()
 	connected := len(fo.sessions.members()) > 0
 	o.Answered = connected || obstacle != "" || stage == firstsync.Synced
-	o.Founding = fo.isCandidate()
+	o.Founding = fo.isCandidate() || connected && stage == firstsync.Alone
 	o.Looking = stage == firstsync.Alone && fo.admission.isMember() && fo.last.Load() == nil
 	o.Lines = fo.dialer.Unanswered()
 	switch {
@@ -185,7 +212,7 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 		o.Lines = append(o.Lines, "this host has met the network before, and waits for one of its members")
 	case obstacle != "":
 		o.Lines = append(o.Lines, obstacle)
-	case o.Founding || connected:
+	case o.Founding:
 		o.Lines = append(o.Lines, "a bootstrap host founds the network in a few seconds, unless a member shows up")
 	default:
 		o.Lines = append(o.Lines, "only a bootstrap host founds a network; if this is the first one and cannot reach its own address, as behind NAT: "+

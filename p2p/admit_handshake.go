@@ -61,12 +61,13 @@ type unprovenError struct{ error }
 // handshaker speaks both sides of the handshake of strangers, on the goroutine of its caller: admission as the stranger, libp2p as the
 // member. It has no lock.
 type handshaker struct {
-	me      identity
-	tcp     nethost.TCP
-	life    *lifetime
-	gate    *gater
-	waiting *waitingHosts
-	replica Replica
+	me       identity
+	tcp      nethost.TCP
+	life     *lifetime
+	gate     *gater
+	sessions *sessionTable
+	waiting  *waitingHosts
+	replica  Replica
 
 	firstSync   *firstsync.State
 	refuserBase atomic.Pointer[time.Time]
@@ -119,14 +120,18 @@ func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
 	if _, err := s.Write([]byte{nameAndPolicy}); err != nil {
 		return err
 	}
-	block, err := h.readPolicy(ctx, s)
+	wasMember := h.gate.IsMember(s.RemotePeer())
+	block, knowsUs, err := h.readPolicy(ctx, s)
 	var refusal error
 	if len(block) > 0 && h.replica.Rights().Serial() > 0 { // without a policy, this host can neither admit nor refuse
 		refusal = h.replica.Admit(ctx, key, block)
+		if refusal == nil && !wasMember && !knowsUs {
+			h.introduce(block)
+		}
 	}
 	ofOtherNetwork := errors.Is(refusal, record.ErrFormat)
-	if ofOtherNetwork || err == nil && len(block) == 0 {
-		h.waiting.noteUninvited(key)
+	if err == nil || len(block) > 0 {
+		h.waiting.noteInvitation(key, len(block) > 0 && !ofOtherNetwork)
 	}
 	if ofOtherNetwork || refusal != nil && !h.isNew() { // the policy of a new host may be older than the invitation
 		return errors.Join(err, h.writePolicy(s, []byte(refusal.Error())), h.writeTime(s))
@@ -134,7 +139,18 @@ func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
 	return errors.Join(err, h.writePolicy(s, nil), h.writeProof(ctx, s))
 }
 
-func (h *handshaker) isNew() bool { return h.firstSync.Stage() != firstsync.Synced }
+// introduce pushes the admission of a new host to all members, before it dials them and they refuse it. Gossip cannot do that: it passes
+// on only blocks of members.
+func (h *handshaker) introduce(block []byte) {
+	for _, payload := range pushFrames(record.Parcel{Block: block}, false) {
+		for _, s := range h.sessions.sorted() {
+			s.pushes.put(payload, len(payload))
+		}
+	}
+}
+
+func (h *handshaker) isAlone() bool { return h.firstSync.Stage() == firstsync.Alone }
+func (h *handshaker) isNew() bool   { return h.firstSync.Stage() != firstsync.Synced }
 
 // writeTime sends agent time to a host that was refused. It has no other way to learn that its clock is wrong.
 func (h *handshaker) writeTime(w io.Writer) error {
@@ -185,6 +201,7 @@ func (h *handshaker) asStranger(ctx context.Context, s sec.SecureConn) error {
 	if err != nil {
 		return err
 	}
+	h.gate.noteInvited(block != nil)
 	if _, err := s.Write(append([]byte{byte(len(h.me.name))}, h.me.name...)); err != nil {
 		return err
 	}
@@ -198,7 +215,7 @@ func (h *handshaker) asStranger(ctx context.Context, s sec.SecureConn) error {
 	if err := h.writePolicy(s, block); err != nil {
 		return err
 	}
-	refusal, err := h.readPolicy(ctx, s)
+	refusal, _, err := h.readPolicy(ctx, s)
 	if len(refusal) > 0 {
 		h.readTime(s)
 		return notTakenError(codec.Visible(refusal))
@@ -258,17 +275,17 @@ func (h *handshaker) policyFor(to peer.ID) []byte {
 func sized(b []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...) }
 
 // readPolicy takes the peer's policy and returns what else it says.
-func (h *handshaker) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
+func (h *handshaker) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, hadPolicy bool, err error) {
 	text, err := codec.ReadPayload(s, codec.MaxPolicyText)
 	if err == nil {
 		more, err = codec.ReadPayload(s, maxMore)
 	}
 	if err != nil || len(text) == 0 {
-		return more, err
+		return more, false, err
 	}
 	from, err := record.PublicKeyOf(s.RemotePeer())
 	if err != nil {
-		return nil, err
+		return nil, true, err
 	}
-	return more, h.replica.OfferPolicy(ctx, from, text)
+	return more, true, h.replica.OfferPolicy(ctx, from, text)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"sync"
 	"time"
 
@@ -33,6 +34,10 @@ const (
 // Join shows the invitation of this host at the bootstrap addresses, until it is a member, all were asked, or ctx ends. It reports
 // whether a member has refused the invitation.
 func (n *Node) Join(ctx context.Context) (refused bool) {
+	n.gate.joining.Store(true)
+	defer n.dialer.Wake()
+	defer n.founder.lookAgain()
+	defer n.gate.joining.Store(false)
 	for !n.gate.isOpen() {
 		if !pause.For(ctx, openPoll) {
 			return false
@@ -106,6 +111,9 @@ func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil
 	}
+	if ad.handshaker.isAlone() { // the founder looks
+		return nil
+	}
 	for _, t := range ad.gate.Bootstrap() {
 		if peeraddr.Transport(t.Addr) == "tcp" {
 			targets = append(targets, t)
@@ -141,7 +149,8 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 		if refused {
 			m.refusal = t.Text + " refuses this host, so the two do not replicate: " + why.Error()
 		}
-		if err == nil || refused || unproven {
+		busy := errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(nethost.NobodyError))
+		if err == nil || busy || refused || unproven {
 			answers++
 		}
 		ad.log.Debug("looked for another part of the network", "addr", places[i], "err", err)

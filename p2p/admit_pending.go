@@ -32,14 +32,15 @@ type waitingHosts struct {
 
 type waitingHost struct {
 	Waiting
-	last      time.Time
-	uninvited bool // its handshake has shown no invitation to this network
+	last time.Time
+	// Its handshake has shown an invitation to this network, or none. Before the handshake both are false.
+	invited, uninvited bool
 }
 
 func newWaitingHosts() *waitingHosts { return &waitingHosts{all: map[record.PublicKey]*waitingHost{}} }
 
-// add notes that a host waits, or still waits, and returns since when. An empty name does not replace a known one.
-func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.Time) {
+// add notes that a host waits, or still waits. An empty name does not replace a known one.
+func (w *waitingHosts) add(key record.PublicKey, name, addr string) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,16 +54,30 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.
 		w.all[key] = one
 	}
 	one.Name, one.Addr, one.last = cmp.Or(name, one.Name), addr, now
-	return one.Since
 }
 
-// noteUninvited notes that the handshake of a host has shown no invitation to this network.
-func (w *waitingHosts) noteUninvited(key record.PublicKey) {
+// noteInvitation notes whether the handshake of a host has shown an invitation to this network.
+func (w *waitingHosts) noteInvitation(key record.PublicKey, shown bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if one := w.all[key]; one != nil {
-		one.uninvited = true
+		one.invited = shown
+		one.uninvited = !shown
 	}
+}
+
+// needsAdmin reports whether a host has waited for so long that only an admin can let it in.
+func (w *waitingHosts) needsAdmin(key record.PublicKey) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	one := w.all[key]
+	switch {
+	case one == nil || one.invited:
+		return false
+	case one.uninvited:
+		return time.Since(one.Since) >= joinTime
+	}
+	return time.Since(one.Since) >= handshakeTime
 }
 
 // callers returns the hosts that may be members of a network, and have called within a time. For one that has called for long, the

@@ -10,7 +10,6 @@ import (
 
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
-	"syncagent/p2p/internal/nethost"
 	"syncagent/p2p/limits"
 )
 
@@ -31,40 +30,42 @@ func peerCloser(nw network.Network, log *slog.Logger) func(peer.ID) {
 const probeEnds = 500 * time.Millisecond
 
 // closeOlder closes the connections that a new one replaces, once it has lasted. A peer dials only when it has none, so the older
-// ones are dead, and our streams would stay on them until they time out. Two that were opened at the same time are kept: both
-// sides dialled.
+// ones are dead, and our streams would stay on them until they time out. If two were opened at the same time, both sides
+// have dialled. Then the side with the lower ID closes the one that is used less.
 func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 	if !pause.For(ctx, probeEnds) || c.IsClosed() {
 		return
 	}
 	for _, old := range n.host.Network().ConnsToPeer(c.RemotePeer()) {
-		if c.Stat().Opened.Sub(old.Stat().Opened) > limits.Dead {
+		olderBy := c.Stat().Opened.Sub(old.Stat().Opened)
+		switch {
+		case olderBy > limits.Dead:
 			n.log.Debug("connection closed, a new one came", "peer", c.RemotePeer())
 			_ = old.Close()
+		case old != c && olderBy >= 0 && n.me.id < c.RemotePeer():
+			n.closeTwin(old, c)
 		}
 	}
 }
 
-// closeSilent closes the connections of peers that stay silent though they were pinged, or could not be: a dead connection may
-// accept what is written for long, or block a stream that is being opened.
-func (n *Node) closeSilent() {
-	for _, s := range n.sessions.members() {
-		if silent := s.silentFor(); s.line.Dead(silent, limits.Silent+s.answersWithin()) {
-			n.log.Info("peer is silent, connection closed", "peer", s.id, "for", silent.Round(time.Second))
-			s.touch() // once
-			go n.closePeer(s.id)
-		}
+// closeTwin closes one of two connections to a peer.
+func (n *Node) closeTwin(older, newer network.Conn) {
+	n.closingTwin.Lock()
+	defer n.closingTwin.Unlock()
+	switch {
+	case older.IsClosed() || newer.IsClosed():
+	case older.Stat().NumStreams > newer.Stat().NumStreams:
+		_ = newer.Close()
+	default:
+		_ = older.Close()
 	}
 }
 
-// answersWithin returns how long to wait for the answer to a ping: longer on a busy machine, where the last one took long.
-func (s *session) answersWithin() time.Duration {
+// noteClosing notes why this host closes the connection, for the log.
+func (s *session) noteClosing(message string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.rtt == 0 { // it has not answered any, and a host that starts may have much to do
-		return nethost.DialTimeout
-	}
-	return limits.Dead + 4*s.rtt
+	s.closedFor = message
 }
 
 // beginRemoval reports whether the membership of a peer has ended and removeMember is to follow. If so it has entered the
@@ -143,12 +144,12 @@ func (n *Node) reconcile(ctx context.Context) {
 	n.mu.Unlock()
 	for _, s := range changed {
 		s.cancel()
-		n.log.Info("role of a peer changed, connection closed", "peer", s.id, "member", n.gate.role(s.id) == member)
+		n.log.Debug("role of a peer changed, connection closed", "peer", s.id, "member", n.gate.role(s.id) == member)
 		n.closePeer(s.id)
 	}
 	for _, s := range removed {
 		s.cancel()
-		n.log.Info("peer is no member any more, connection is closed", "peer", s.id)
+		n.events.info("peer is no member any more, connection is closed", s.id)
 		n.resetStreams(s.id)
 		go func() {
 			defer n.life.leave()
@@ -162,14 +163,20 @@ func (n *Node) reconcile(ctx context.Context) {
 
 // followPolicy applies a change of the policy, the bootstrap list or the pause to the connections.
 func (n *Node) followPolicy(ctx context.Context) {
+	var announced [32]byte
 	for n.rolesChanged.Wait(ctx) {
 		n.reconcile(ctx)
+		n.dialer.Wake()
+		texts := n.policies.texts()
+		if texts == announced { // an invited host has come or gone
+			continue
+		}
+		announced = texts
 		for _, s := range n.sessions.all() {
 			if _, known := s.peerTexts(); !known {
 				s.policySignal.Notify()
 			}
 			s.hintSignal.Notify() // a hint has the serial of our policy, and the digest of the texts
 		}
-		n.dialer.Wake()
 	}
 }

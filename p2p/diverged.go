@@ -47,11 +47,14 @@ func (n *Node) compareShown(s *session, payload []byte) error {
 func (n *Node) divergence() string {
 	rights := n.replica.Rights()
 	var found []string
-	for _, s := range n.sessions.members() {
+	for _, s := range n.sessions.sorted() {
 		s.mu.Lock()
 		blocks := s.sameRounds >= sameRounds
 		shown := s.shownDiverged
 		s.mu.Unlock()
+		if !blocks && !shown {
+			continue
+		}
 		name := cmp.Or(rights.Alias(s.key), s.key.String())
 		switch {
 		case blocks:

@@ -22,13 +22,13 @@ type stages struct {
 func (st stages) stage() firstsync.Stage { return st.own.Stage() }
 func (st stages) isNew() bool            { return st.stage() != firstsync.Synced }
 
-// send sends the stage of this host if it is another than the peer assumes, and returns it.
-func (st stages) send(f *codec.Conn, assumed firstsync.Stage) (firstsync.Stage, error) {
+// queue adds the stage of this host to the next frame if it is another than the peer assumes, and returns it.
+func (st stages) queue(f *codec.Conn, assumed firstsync.Stage) firstsync.Stage {
 	stage := st.stage()
-	if stage == assumed {
-		return stage, nil
+	if stage != assumed {
+		f.Queue(codec.FrameStage, []byte{byte(stage)})
 	}
-	return stage, f.Write(codec.FrameStage, []byte{byte(stage)})
+	return stage
 }
 
 func parseStage(payload []byte) (firstsync.Stage, error) {

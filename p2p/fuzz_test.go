@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -60,6 +61,19 @@ func FuzzGossip(f *testing.F) {
 		g, err := codec.ParseGossip(b)
 		if err == nil && (len(g.Blocks) == 0 || len(g.Blocks) != len(g.Parcels)) {
 			t.Fatal("a message without blocks is accepted")
+		}
+	})
+}
+
+func FuzzSmallControlFrames(f *testing.F) {
+	f.Add([]byte{byte(firstsync.Joining)})
+	f.Add([]byte("12345678"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if stage, err := parseStage(b); err == nil && (len(b) != 1 || stage > firstsync.Synced) {
+			t.Fatalf("stage %d of %x", stage, b)
+		}
+		if marks, err := codec.ParseMarks(b); err == nil && len(b) > 0 && !marks[codec.RecordMark(b[len(b)-4:])] {
+			t.Fatalf("the last mark of %x is missing", b)
 		}
 	})
 }

@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	hangUpsToLog = 3
-	joinTime     = 3 * time.Second // a host with an invitation is a member by then, and nobody has to admit it
-	maxHangUps   = 1024            // peers whose hang-ups are counted
+	hangUpsToLog  = 3
+	joinTime      = 3 * time.Second // the policy that admits a host has arrived by then
+	handshakeTime = time.Minute     // a host with an invitation has shown it by then, however busy it is
+	maxHangUps    = 1024            // peers whose hang-ups are counted
 
 	// A connection that lasts for muteAfter without a hello may be on a path that drops large packets: an earlier release completes the
 	// handshake of TCP with small ones. QUIC finds the size that passes, so for muteFor only QUIC is dialled.
@@ -50,8 +51,13 @@ type gater struct {
 	waiting *waitingHosts
 	lines   *logLimiter
 
-	opened atomic.Bool // the node has its replica, and with it the policy
-	paused atomic.Bool
+	opened  atomic.Bool // the node has its replica, and with it the policy
+	paused  atomic.Bool
+	invited atomic.Bool // this host has shown an invitation, so no admin has to admit it
+
+	// A new host learns by its handshakes who is at the bootstrap addresses. Probes would add to the load of those hosts.
+	joining atomic.Bool // Node.Join runs
+	queued  atomic.Bool // one of them was too busy for the last handshake
 
 	mu      sync.Mutex
 	targets []peeraddr.Target // the bootstrap addresses, whose peers are pinned
@@ -72,7 +78,11 @@ type hangUps struct {
 func (g *gater) open()                 { g.opened.Store(true) }
 func (g *gater) isOpen() bool          { return g.opened.Load() }
 func (g *gater) setPaused(paused bool) { g.paused.Store(paused) }
+func (g *gater) noteInvited(is bool)   { g.invited.Store(is) }
 func (g *gater) Paused() bool          { return g.paused.Load() }
+
+// mayProbe reports whether the dialer may ask who is at a bootstrap address without a peer ID.
+func (g *gater) mayProbe() bool { return !g.joining.Load() && !g.queued.Load() }
 
 // admits reports whether anybody may connect now.
 func (g *gater) admits() bool { return g.opened.Load() && !g.paused.Load() }
@@ -115,8 +125,8 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 		return
 	}
 	ip, _ := manet.ToIP(addr)
-	since := g.waiting.add(key, "", ip.String())
-	if time.Since(since) >= joinTime {
+	g.waiting.add(key, "", ip.String())
+	if g.waiting.needsAdmin(key) {
 		g.lines.warn(aboutAdmission, p, "host refused, it is no member", "addr", addr,
 			"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
 	}
@@ -126,7 +136,11 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 // agent there is logged.
 func (g *gater) hungUp(p peer.ID) {
 	count := g.setHangUps(p, func(count int) int { return count + 1 })
-	if count >= hangUpsToLog {
+	if count < hangUpsToLog {
+		return
+	}
+	invited := g.invited.Load() || guestsOf(g.replica.Rights()).Invited(g.me.public)
+	if !invited {
 		g.lines.warn(aboutHangUp, p, "peer hangs up at once, perhaps this host is not admitted yet",
 			"hint", "on a host with the admin key: syncagent acl admit 'identity "+cmp.Or(g.me.name, "NAME")+" "+g.me.public.String()+"'")
 	}

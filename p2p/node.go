@@ -132,6 +132,7 @@ type Node struct {
 	closePeer   func(peer.ID)
 	alarm       alarmFunc
 	log         *slog.Logger
+	events      peerEvents
 
 	life     *lifetime
 	stages   stages
@@ -145,6 +146,7 @@ type Node struct {
 	gate        *gater
 	handshaker  *handshaker
 	dialer      *dial.Dialer
+	watch       *watch
 	meter       *meter
 	addrs       *addrExchange
 	streams     *streams
@@ -161,6 +163,7 @@ type Node struct {
 	absent       []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
 	rolesChanged pause.Signal   // the policy, its texts or the bootstrap addresses may have changed
 	reconciling  sync.Mutex     // held during reconcile, and taken before mu
+	closingTwin  sync.Mutex     // so that two choices cannot close both connections
 
 	mu       sync.Mutex       // held while a session begins or ends, and taken before the locks of the parts
 	removing map[peer.ID]bool // former members that are being sent the reason
@@ -324,6 +327,7 @@ func (n *Node) Close() error {
 		_ = n.host.Network().Close() // first: what the host waits for may use connections
 		err := n.host.Close()
 		n.life.wait()
+		n.events.Close()
 		n.addrs.saveBook() // on a full disk, too, an agent stops cleanly
 		done <- err
 	}()

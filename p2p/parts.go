@@ -2,12 +2,15 @@ package p2p
 
 import (
 	"context"
+	"log/slog"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/logburst"
 	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/addrbook"
@@ -31,10 +34,12 @@ func assemble(o Options, me identity) (*Node, error) {
 	if err != nil {
 		o.Log.Warn("known peers not read, they will be learned again", "err", err)
 	}
-	log, lines, stats, replica := o.Log, newLogLimiter(o.Log), newCounters(), &lateReplica{}
+	stats, replica := newCounters(), &lateReplica{}
+	log := slog.New(namingHandler{o.Log.Handler(), replica})
+	lines, events := newLogLimiter(log), peerEvents{logburst.New(o.Log), replica}
 	life, sessions, routes, waiting := &lifetime{}, newSessionTable(), newRouteTable(), newWaitingHosts()
 	n := &Node{
-		me: me, connections: o.Connections, replica: replica, alarm: o.Alarm, log: log,
+		me: me, connections: o.Connections, replica: replica, alarm: o.Alarm, log: log, events: events,
 		life: life, sessions: sessions, routes: routes, waiting: waiting, book: book, stats: stats,
 		limits:       limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
 		rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
@@ -43,7 +48,8 @@ func assemble(o Options, me identity) (*Node, error) {
 
 	// The connections.
 	n.gate = newGater(me, replica, n.limits, waiting, lines)
-	n.handshaker = &handshaker{me: me, tcp: o.tcp(), life: life, gate: n.gate, waiting: waiting, firstSync: o.FirstSync, replica: replica}
+	n.handshaker = &handshaker{me: me, tcp: o.tcp(), life: life, gate: n.gate, sessions: sessions, waiting: waiting,
+		firstSync: o.FirstSync, replica: replica}
 	var libp2pMetrics prometheus.Registerer
 	if o.Libp2pMetrics {
 		libp2pMetrics = o.Registerer
@@ -55,17 +61,19 @@ func assemble(o Options, me identity) (*Node, error) {
 	}
 	n.dialer, err = dial.New(dial.Options{
 		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
+		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe,
 	})
 	if err != nil {
 		_ = n.host.Close()
 		return nil, err
 	}
 	n.closePeer = peerCloser(n.host.Network(), log)
+	n.watch = &watch{self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
 	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
 		replica: replica, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
 	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, gate: n.gate, meter: n.meter,
-		addrs: n.addrs, stages: n.stages, replica: replica, log: log}
+		addrs: n.addrs, stages: n.stages, replica: replica, events: events}
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
 		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
 	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,

@@ -114,10 +114,13 @@ func (s *session) haves(ours [][]byte) []byte {
 func (px *policyExchange) exchangeLoop(ctx context.Context, s *session) {
 	var last lastExchange
 	var periodic <-chan time.Time
-	if s.role == member {
-		s.policySignal.WaitOr(ctx, time.After(policyWait)) // most have the same texts, and say so at once
-	} else {
+	switch {
+	case s.role != member:
 		periodic = time.Tick(policyEvery)
+	case s.further: // however busy it is
+		s.policySignal.WaitOr(ctx, time.After(policyEvery))
+	default:
+		s.policySignal.WaitOr(ctx, time.After(policyWait)) // most have the same texts, and say so at once
 	}
 	for ctx.Err() == nil {
 		if err := px.exchangeIfDue(ctx, s, &last); err != nil && ctx.Err() == nil {

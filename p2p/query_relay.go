@@ -93,7 +93,7 @@ func (c countingReader) Read(b []byte) (int, error) {
 }
 
 // acceptRelayed serves the requests of a member that come over another one.
-func (ss *streams) acceptRelayed(ctx context.Context, f *codec.Conn, serve server) error {
+func (ss *streams) acceptRelayed(ctx context.Context, relay *session, f *codec.Conn, serve server) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
 	c, err := ss.secure.SecureInbound(secured, f.Raw(), "")
@@ -106,8 +106,21 @@ func (ss *streams) acceptRelayed(ctx context.Context, f *codec.Conn, serve serve
 	}
 	s := newSession(key, member)
 	s.relayed = true
+	s.relay = relay.id
 	s.line.SetPatience(limits.Queued)
 	return ofAnotherPeer(ss.accept(ctx, s, s.line.Patient(c), protoRelay, member, serve))
+}
+
+// transferWait is how long a request for values through a relay waits for its turn. Meanwhile it holds a place of the relay.
+const transferWait = 500 * time.Millisecond
+
+// beginRelayedTransfer keeps slow transfers from taking all places that a relay has for this host, so that questions still pass. The
+// relay cannot tell the two apart. After an error, the asker comes back in a few seconds.
+func (ss *streams) beginRelayedTransfer(ctx context.Context, s *session) (end func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, transferWait)
+	defer cancel()
+	places := ss.meter.of(s.relay).Transfers
+	return places.Leave, places.Enter(ctx)
 }
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.

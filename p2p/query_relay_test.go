@@ -170,3 +170,32 @@ func TestSearchPrefersAnotherRelayAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+// TestTransfersLeaveRoomForQuestions: transfers that last, as over a slow line, do not take all places of a relay.
+func TestTransfersLeaveRoomForQuestions(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		asker, holder := hs[0].node, hs[2].self
+		route := must(asker.querier.reach(t.Context(), holder))
+		served := 0
+		for range limits.Relayed {
+			f, done, err := asker.streams.open(t.Context(), route, protoEntry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer done(nil)
+			err = f.Write(codec.FrameWants, codec.EncodeWants([]record.Want{{}}))
+			if err == nil {
+				_, _, err = f.Next(limits.Stall, codec.FrameAnswers)
+			}
+			if err != nil {
+				done(err)
+				continue
+			}
+			served++
+		}
+		if _, err := asker.Report(t.Context(), holder); err != nil || served != limits.Transfers {
+			t.Errorf("question beside %d transfers: %v", served, err)
+		}
+	})
+}

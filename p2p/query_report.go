@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
@@ -10,6 +11,9 @@ import (
 
 // ErrNoReport is returned by Report if the peer is of a version that does not report.
 var ErrNoReport = errors.New("its version does not report its state")
+
+// ErrSlowRelayed is returned by Report and Ask if a relay leads to the member, and the answer did not come in time.
+var ErrSlowRelayed = fmt.Errorf("%w through another member", errNoAnswer)
 
 // Report asks a member for its Options.Report.
 func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []byte, err error) {
@@ -26,6 +30,10 @@ func (n *Node) Ask(ctx context.Context, member record.PublicKey, question []byte
 	report, err = n.querier.ask(ctx, s, protoSync, codec.FrameReport, question)
 	if errors.Is(err, errUnknown) {
 		return nil, ErrNoReport
+	}
+	timedOut := errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) || err != nil && ctx.Err() != nil
+	if s.over != nil && timedOut { // a relay that is not connected to it says so at once
+		return nil, ErrSlowRelayed
 	}
 	return report, err
 }

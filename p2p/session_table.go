@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +18,7 @@ import (
 type sessionTable struct {
 	mu   sync.Mutex
 	byID map[peer.ID]*session
+	ring []*session // the members by ID, or nil after a change. It is replaced, never changed
 }
 
 func newSessionTable() *sessionTable { return &sessionTable{byID: map[peer.ID]*session{}} }
@@ -25,12 +27,14 @@ func (t *sessionTable) add(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.byID[s.id] = s
+	t.ring = nil
 }
 
 func (t *sessionTable) remove(p peer.ID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byID, p)
+	t.ring = nil
 }
 
 // of returns the session of a peer, or nil.
@@ -58,8 +62,21 @@ func (t *sessionTable) all() []*session {
 }
 
 // members returns the sessions of members in random order.
-func (t *sessionTable) members() []*session {
-	return shuffled(slices.DeleteFunc(t.all(), func(s *session) bool { return s.role != member }))
+func (t *sessionTable) members() []*session { return shuffled(slices.Clone(t.sorted())) }
+
+// sorted returns the sessions of members, ordered by ID. The caller must not change the slice.
+func (t *sessionTable) sorted() []*session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ring == nil {
+		for _, s := range t.byID {
+			if s.role == member {
+				t.ring = append(t.ring, s)
+			}
+		}
+		slices.SortFunc(t.ring, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
+	}
+	return t.ring
 }
 
 // publishers returns the connected members whose own blocks came just now.

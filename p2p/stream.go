@@ -37,7 +37,7 @@ type streams struct {
 	addrs   *addrExchange
 	stages  stages
 	replica Replica
-	log     *slog.Logger
+	events  peerEvents
 }
 
 // accept serves a stream that the peer opened, directly or over others. If the error is the peer's fault, it counts a violation.
@@ -75,6 +75,7 @@ type stream interface {
 func (ss *streams) open(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
 	openCtx, cancel := context.WithTimeout(ctx, time.Duration(s.hops())*limits.Hello)
 	defer cancel()
+	s.expectSign()
 	var st stream
 	if s.over != nil {
 		st, err = ss.openRelayed(ctx, openCtx, s)
@@ -139,9 +140,7 @@ func (s *lazyStream) Close() error {
 }
 
 func (ss *streams) sayHello(f *codec.Conn, proto protocol.ID) error {
-	if _, err := ss.stages.send(f, firstsync.Synced); err != nil {
-		return err
-	}
+	ss.stages.queue(f, firstsync.Synced)
 	return f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode())
 }
 
@@ -179,18 +178,14 @@ func (ss *streams) readHello(s *session, f *codec.Conn) error {
 			ss.gate.logOtherNetwork(s.id, h.Network)
 			return fmt.Errorf("peer belongs to network %s", h.Network)
 		}
-		ss.noteHello(s, h)
-		ss.stages.note(s, stage)
+		ss.noteHello(s, h, stage)
 		return nil
 	}
 	return codec.Invalidf("no hello")
 }
 
-func (ss *streams) noteHello(s *session, h *codec.Hello) {
+func (ss *streams) noteHello(s *session, h *codec.Hello, stage firstsync.Stage) {
 	s.noteTime(h.Milli)
-	if s.role == member && ss.gate.refusals(s.id).count > 0 { // the log did not say so when it connected
-		ss.log.Info("peer connected", "peer", s.id, "member", true)
-	}
 	ss.gate.resetHangUps(s.id)
 	signed := h.Record
 	h.Record = nil
@@ -198,10 +193,15 @@ func (ss *streams) noteHello(s *session, h *codec.Hello) {
 	if s.hello != nil && s.hello.Incarnation != h.Incarnation { // it has returned with another store before its old connection ended
 		s.stage = firstsync.Unknown
 	}
+	first := s.hello == nil
 	s.hello = h
 	s.mu.Unlock()
+	ss.stages.note(s, stage)
 	if s.role != member {
 		return
+	}
+	if first && s.over == nil && !s.relayed { // not earlier: a probe, and a peer that refuses this host, say no hello
+		ss.events.info("peer connected", s.id, slog.Bool("member", true))
 	}
 	ss.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {

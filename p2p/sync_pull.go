@@ -54,9 +54,8 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 		return r, err
 	}
 	defer func() { done(err) }()
-	if err := errors.Join(f.Write(codec.FrameAlone, nil), f.Write(codec.FrameEarly, nil)); err != nil {
-		return r, err
-	}
+	f.Queue(codec.FrameAlone, nil)
+	f.Queue(codec.FrameEarly, nil)
 	if gaps != nil {
 		err := sy.askMissing(ctx, s, f, &r, gapRounds)
 		if err == nil && r.delayed > 0 {
@@ -113,7 +112,7 @@ func (sy *syncer) endFirstSync(ctx context.Context, s *session, r *synced) error
 		}
 	}
 	if sy.stages.arrive(firstsync.Joining) {
-		sy.log.Info("first sync done", "peer", s.id, "name", sy.replica.Rights().Alias(s.key))
+		sy.log.Info("first sync done", "peer", s.id)
 	}
 	return nil
 }

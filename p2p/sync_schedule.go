@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	syncEvery     = 10 * time.Second             // all members are sent our digest and what we show, and one is asked for its digest; jittered
+	syncEvery     = 10 * time.Second             // see hintAll; jittered
 	hintEvery     = time.Second                  // our digest to some peers, if it changed
 	hintPeers     = 4                            // so many: writes must not cost more in a larger network. All get it every syncEvery
 	quietEnough   = 250 * time.Millisecond       // without a new block: gossip has settled, and a digest that differs means something
@@ -102,7 +102,7 @@ func (sy *syncer) noteDigest(s *session, payload []byte) (codec.DigestNote, erro
 	if lacksNothing {
 		s.syncDue, s.urgent, s.lastSync, s.sameRounds = false, false, time.Now(), 0
 	} else {
-		s.requestSync(first)
+		s.requestSync(first && !s.further)
 	}
 	s.mu.Unlock()
 	if lacksNothing {
@@ -255,6 +255,7 @@ func (s *session) readyAt(now time.Time, had func([32]byte) bool, quiet time.Dur
 		return ready, false
 	case s.hasDigest && had(s.digest):
 		s.syncDue, s.urgent = false, false
+		s.lastSync = now
 		return ready, false
 	case s.urgent:
 		return s.syncRetry.after, true

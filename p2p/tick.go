@@ -21,33 +21,58 @@ func (n *Node) tickLoop(ctx context.Context) {
 	nextLook := time.Now()
 	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
 	for pause.For(ctx, hintEvery) {
-		n.reconcile(ctx)
-		n.sampleLines()
-		n.closeSilent()
-		n.addrs.noteConnected()
-		reportDiverged(n.divergence())
 		now := time.Now()
+		n.sampleLines()
+		n.watch.look(now)
+		n.events.Flush()
+		n.addrs.look(now)
+		reportDiverged(n.divergence())
 		if d := n.replica.BlockDigest(); d != sent {
 			sent = d
 			n.syncer.hintSome()
 		}
 		if now.After(nextShown) {
 			nextShown = now.Add(jittered(syncEvery))
-			for i, s := range n.sessions.members() { // in random order
-				s.mu.Lock()
-				s.sendShown, s.askDigest = true, s.askDigest || i == 0
-				s.mu.Unlock()
-				s.hintSignal.Notify()
-			}
+			n.hintAll(now)
 		}
 		if now.After(nextLook) {
 			nextLook = now.Add(syncEvery)
+			n.reconcile(ctx)
 			n.listenAgain()
 			n.addrs.announce()
 			absent := n.admission.absentPeers()
 			n.addrs.tidy(func(id peer.ID) bool {
 				return n.gate.role(id) != stranger || n.Paused() || slices.Contains(absent, id)
 			})
+		}
+	}
+}
+
+// hintAll sends our digest and what we show to the neighbours, and asks one member for its digest. The other members get them only if
+// that is news or they differ. One that has not confirmed our blocks is pinged, too: they may have gone into a dead connection.
+func (n *Node) hintAll(now time.Time) {
+	members, isNeighbour := n.watch.ring()
+	if len(members) == 0 {
+		return
+	}
+	shown, texts, asked := shownNote(n.replica), n.policies.texts(), rand.IntN(len(members))
+	for i, s := range members {
+		s.mu.Lock()
+		differs := s.digest != shown.Blocks || s.texts != texts || !s.differsSince.IsZero()
+		news := differs || s.toldShown != shown
+		due := news || isNeighbour(i) || i == asked
+		if due {
+			s.toldShown = shown
+			s.sendShown = true
+			s.askDigest = s.askDigest || i == asked
+		}
+		if !isNeighbour(i) && s.digest != shown.Blocks {
+			s.sendPing = true
+			s.notePing(now)
+		}
+		s.mu.Unlock()
+		if due {
+			s.hintSignal.Notify()
 		}
 	}
 }

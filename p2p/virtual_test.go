@@ -25,7 +25,7 @@ var simulations sync.Map // testing.TB -> *simulation
 // peers and listeners have TCP in memory, and no QUIC.
 func virtual(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	const places = 16
+	const places = 24
 	bubble.Test(t, func(t *testing.T) {
 		s := &simulation{Network: wire.New(places, time.Millisecond, 0)}
 		simulations.Store(t, s)

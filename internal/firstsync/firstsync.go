@@ -131,7 +131,7 @@ func (s *State) Ended() <-chan struct{} { return s.ended }
 
 // Outlook is what the network layer knows about the first sync.
 type Outlook struct {
-	Founding bool     // this is a bootstrap host: within seconds it founds the network, or joins one
+	Founding bool     // it is a bootstrap host, or connected to another new one: within seconds it founds the network, or joins one
 	Looking  bool     // it has yet to find that out
 	Answered bool     // another host is there
 	Lines    []string // for people: what the host waits for

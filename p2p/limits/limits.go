@@ -53,6 +53,7 @@ const (
 	Comparisons    = 1        // comparisons that are answered | the next one waits
 	Questions      = 2        // questions for its progress: sync needs the other streams | the next one waits
 	Relayed        = 16       // questions and transfers that go through it to others, or to it for others | the next one waits, whoever asks
+	Transfers      = 10       // of those, transfers of our values that it passes on | the asker tries again in a few seconds
 	Chunks         = 16       // chunks of large values that it is asked for, 4 MiB | the next one is asked for later
 	ChunkWrites    = 32       // chunks from it that wait for the disk, which they do together | its stream waits
 )
@@ -65,6 +66,7 @@ const (
 	Pushes      = 256     // frames of fresh entries that wait to be sent to it | the next one is dropped, and the member asks for its entries
 	PushBytes   = 4 << 20 // bytes of these frames | the same
 	Gaps        = 1024    // missing blocks that its blocks name | a sync brings the others
+	Notes       = 16      // reports of silent members, and questions for addresses, that wait to be sent to it | the next one is dropped
 	Addresses   = 64      // address records that wait to be sent to it | other members send them
 )
 

@@ -57,7 +57,8 @@ func (m *Members) Of(id peer.ID) *Member {
 	}
 	fresh := &Member{exceeded: m.exceeded, bytes: rate.NewLimiter(bytesRate(m.perSecond)),
 		signs: Signs.limiter(), policies: Policies.limiter(), duplicates: Duplicates.limiter(),
-		Requests: make(Semaphore, Requests), Comparisons: make(Semaphore, Comparisons), Questions: make(Semaphore, Questions), Relayed: make(Semaphore, Relayed)}
+		Requests: make(Semaphore, Requests), Comparisons: make(Semaphore, Comparisons), Questions: make(Semaphore, Questions), Relayed: make(Semaphore, Relayed),
+		Transfers: make(Semaphore, Transfers)}
 	m.byID[id] = fresh
 	return fresh
 }
@@ -97,6 +98,7 @@ type Member struct {
 	Comparisons Semaphore // that are answered
 	Questions   Semaphore // for its progress, that it is asked
 	Relayed     Semaphore // that it is to pass on or gets from others
+	Transfers   Semaphore // of our values, that it passes on
 	streams     atomic.Int32
 
 	exceeded   func(name string)
@@ -113,7 +115,10 @@ type Member struct {
 
 // unused reports whether a new Member would be the same.
 func (m *Member) unused(now time.Time) bool {
-	for _, s := range []Semaphore{m.Requests, m.Comparisons, m.Questions, m.Relayed} {
+	if m.streams.Load() != 0 {
+		return false
+	}
+	for _, s := range []Semaphore{m.Requests, m.Comparisons, m.Questions, m.Relayed, m.Transfers} {
 		if len(s) > 0 {
 			return false
 		}
@@ -125,7 +130,7 @@ func (m *Member) unused(now time.Time) bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.streams.Load() == 0 && now.Sub(m.since) > BanTime && now.After(m.banned)
+	return now.Sub(m.since) > BanTime && now.After(m.banned)
 }
 
 // OpenStream counts a stream that the member opened. It returns false if the member has too many; otherwise CloseStream has

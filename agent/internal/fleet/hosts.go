@@ -110,8 +110,9 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 			continue
 		}
 		all.Go(func() {
-			q.describe(ctx, h, key, peer.GetEqual(), own.Report.GetBlocks())
-			if h.Report == nil && !peer.GetConnected() {
+			answer, err := q.own.Peers.Report(ctx, key)
+			describe(h, answer, err, peer.GetEqual(), own.Report.GetBlocks())
+			if h.Report == nil && !peer.GetConnected() && !errors.Is(err, p2p.ErrSlowRelayed) {
 				h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, peer.GetError()
 			}
 		})
@@ -126,9 +127,8 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 	return hosts
 }
 
-// describe asks one member. Equal reports whether it has the same blocks as this agent, which has this number of them.
-func (q *Querier) describe(ctx context.Context, h *apiv1.Host, key record.PublicKey, equal bool, blocks int64) {
-	answer, err := q.own.Peers.Report(ctx, key)
+// describe takes the answer of one member. Equal reports whether it has the same blocks as this agent, which has this number of them.
+func describe(h *apiv1.Host, answer []byte, err error, equal bool, blocks int64) {
 	report := &apiv1.HostReport{}
 	switch {
 	case errors.Is(err, p2p.ErrNoReport):

@@ -28,13 +28,17 @@ type lookups interface {
 	Gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error)
 }
 
-// untilArrived repeats try while it reports that a value is on its way, for as long as patience lasts. It leaves a caller in haste half of
-// its time, for the answer.
-func untilArrived(ctx context.Context, try func() (awaits bool)) {
-	limit := patience
+// patienceOf returns the patience of a call. It leaves a caller in haste half of its time, for the answer.
+func patienceOf(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)/2)
+		return min(patience, time.Until(end)/2)
 	}
+	return patience
+}
+
+// untilArrived repeats try while it reports that a value is on its way, for as long as patience lasts.
+func untilArrived(ctx context.Context, try func() (awaits bool)) {
+	limit := patienceOf(ctx)
 	deadline := time.Now().Add(limit)
 	for delay := 5 * time.Millisecond; try(); delay = min(2*delay, limit/10) {
 		if time.Now().After(deadline) || !pause.For(ctx, delay) {
@@ -54,6 +58,11 @@ type newStore interface{ Unsynced() bool }
 
 var _ newStore = (*crdtstore.Store)(nil)
 
+// syncAwaiter is a newStore whose state can change, unlike that of Direct.View.
+type syncAwaiter interface{ AwaitFirstSync(context.Context) }
+
+var _ syncAwaiter = (*crdtstore.Store)(nil)
+
 // Unsynced reports whether a store is that of a new host before the end of its first sync.
 func Unsynced(s Store) bool {
 	store, ok := s.(newStore)
@@ -70,7 +79,11 @@ func (s *Service) checkFiles(ctx context.Context, path string) error {
 
 // CheckSynced waits briefly for the first sync of a new host, and then returns an error about a path.
 func CheckSynced(ctx context.Context, s Store, path string) error {
-	untilArrived(ctx, func() bool { return Unsynced(s) })
+	if store, ok := s.(syncAwaiter); ok && Unsynced(s) {
+		waiting, cancel := context.WithTimeout(ctx, patienceOf(ctx))
+		defer cancel()
+		store.AwaitFirstSync(waiting)
+	}
 	return errIfUnsynced(s, path)
 }
 

@@ -33,6 +33,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
+	"syncagent/internal/logburst"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.
@@ -58,7 +59,8 @@ type Config struct {
 	Log    *slog.Logger
 	Alarm  func(code, message string)
 
-	FirstSync *firstsync.State
+	FirstSync  *firstsync.State
+	Admissions *logburst.Log // nil: they are not logged
 
 	Network    record.NetworkID
 	Key        ed25519.PrivateKey

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"log/slog"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
@@ -139,7 +140,7 @@ func (l *Loop) enforce(p *acl.Policy) {
 // logAdmissions logs the hosts that become members by the next policy. An invitation admits them without an admin, who may want to know.
 func (l *Loop) logAdmissions(next *acl.Policy) {
 	now := l.Policy()
-	if now == nil || now.Judge() == next.Judge() {
+	if l.Admissions == nil || now == nil || now.Judge() == next.Judge() {
 		return
 	}
 	for _, host := range next.Members() {
@@ -150,7 +151,7 @@ func (l *Loop) logAdmissions(next *acl.Policy) {
 		if g, invited := next.Guest(host); invited {
 			by = g.By[0].Name
 		}
-		l.Log.Info("host admitted", "name", next.Alias(host), "peer", host.String(), "by", by)
+		l.Admissions.Event(slog.LevelInfo, "host admitted", next.Alias(host), slog.String("peer", host.String()), slog.String("by", by))
 	}
 }
 

@@ -56,6 +56,9 @@ type Record struct {
 	seq uint64
 }
 
+// After reports whether a record was signed later than another, by the clocks of their hosts.
+func (r Record) After(other Record) bool { return r.seq > other.seq }
+
 // bookFile is the layout of the file. The records prove themselves. The peer that was connected most recently comes first.
 type bookFile struct {
 	Records [][]byte `json:"records"`
@@ -170,6 +173,13 @@ func (b *Book) Get(id peer.ID) (Record, bool) {
 	defer b.mu.Unlock()
 	r, ok := b.peers[id]
 	return r, ok
+}
+
+// Len returns the number of records.
+func (b *Book) Len() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.peers)
 }
 
 // All returns the newest record of each peer.

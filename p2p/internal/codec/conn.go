@@ -135,11 +135,11 @@ func (f *Conn) Write(kind byte, payload ...[]byte) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.buf = append(f.buf[:0], kind)
-	f.buf = binary.BigEndian.AppendUint32(f.buf, uint32(size))
 	if err := f.s.SetWriteDeadline(time.Now().Add(limits.Frame)); err != nil {
 		return err
 	}
+	f.buf = append(f.buf, kind)
+	f.buf = binary.BigEndian.AppendUint32(f.buf, uint32(size))
 	for _, part := range payload {
 		if len(part) <= SmallPayload { // sent together with what comes before it
 			f.buf = append(f.buf, part...)
@@ -153,6 +153,15 @@ func (f *Conn) Write(kind byte, payload ...[]byte) error {
 		}
 	}
 	return f.flush()
+}
+
+// Queue holds a small frame back until the next Write, so that both share a packet.
+func (f *Conn) Queue(kind byte, payload []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.buf = append(f.buf, kind)
+	f.buf = binary.BigEndian.AppendUint32(f.buf, uint32(len(payload)))
+	f.buf = append(f.buf, payload...)
 }
 
 func (f *Conn) flush() error {

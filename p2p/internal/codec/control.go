@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -129,4 +130,28 @@ func EncodeRecords(rs [][]byte) []byte {
 // ParseRecords splits signed address records. It does not verify them.
 func ParseRecords(b []byte) ([][]byte, error) {
 	return readAll(newReader(b), MaxRecords, func(r *wire.Reader) []byte { return r.Blob(MaxAddrRecord) })
+}
+
+// RecordMark stands for a signed address record in FrameHeld. It is the CRC-32 of the record.
+type RecordMark [4]byte
+
+// MarkOf returns the mark of a record.
+func MarkOf(signed []byte) (m RecordMark) {
+	be.PutUint32(m[:], crc32.ChecksumIEEE(signed))
+	return m
+}
+
+const maxMarks = 4096
+
+// ParseMarks splits the payload of FrameHeld.
+func ParseMarks(b []byte) (map[RecordMark]bool, error) {
+	const size = len(RecordMark{})
+	if len(b)%size != 0 || len(b) > maxMarks*size {
+		return nil, Invalidf("list of address records of %d bytes", len(b))
+	}
+	marks := make(map[RecordMark]bool, len(b)/size)
+	for mark := range slices.Chunk(b, size) {
+		marks[RecordMark(mark)] = true
+	}
+	return marks, nil
 }

@@ -34,6 +34,11 @@ const (
 	FrameTexts byte = 17
 	// FrameArriving says that part of a frame from the receiver has come within the last second. Earlier agents do not send it.
 	FrameArriving byte = 18
+	// FrameSilent has the keys of members that have stopped answering the sender. The receiver checks for itself.
+	FrameSilent byte = 19
+	// FrameHeld lists the address records that the sender has, and asks for others. An empty one asks for nothing. It begins every control
+	// stream, where earlier agents send and expect FramePeers.
+	FrameHeld byte = 9
 
 	FrameVector  byte = 20 // sync streams
 	FramePull    byte = 21

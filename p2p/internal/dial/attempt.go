@@ -32,6 +32,11 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 	}
 	r, addrs := result{of: a, id: a.ID}, a.addrs
 	if a.ID == "" {
+		if id := d.ConnectedAt(placeOf(a.Addr)); id != "" {
+			d.o.Gate.Pin(a.Text, id)
+			r.id = id
+			return r
+		}
 		id, at, err := d.FindPeer(ctx, a.Addr)
 		r.self = id == d.o.Host.ID()
 		if r.self || err != nil {
@@ -54,6 +59,14 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		}
 	}
 	return r
+}
+
+// placeOf returns host:port of an address, or "".
+func placeOf(a ma.Multiaddr) string {
+	if len(a) < 2 {
+		return ""
+	}
+	return net.JoinHostPort(a[0].Value(), a[1].Value())
 }
 
 // connectOnlyAt is Connect without the other addresses that the library still knows.
@@ -133,7 +146,7 @@ func (d *Dialer) Resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) 
 		if len(a) < 2 {
 			return nil, fmt.Errorf("address %s: no host and port", a)
 		}
-		places = append(places, net.JoinHostPort(a[0].Value(), a[1].Value()))
+		places = append(places, placeOf(a))
 	}
 	return places, err
 }

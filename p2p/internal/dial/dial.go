@@ -62,6 +62,10 @@ type Options struct {
 	Book        *addrbook.Book
 	Connections int // members to stay connected to
 	Log         *slog.Logger
+	// MayProbe reports whether bootstrap addresses without a peer ID are dialled at present.
+	MayProbe func() bool
+	// Unreachable is called once when a peer has failed to answer for a while. Its ID is empty if only the address is known.
+	Unreachable func(id peer.ID, addr string, err error)
 }
 
 // Dialer dials for one host. It is safe for concurrent use, and takes no other lock while it holds its own.
@@ -122,8 +126,12 @@ func (d *Dialer) Run(ctx context.Context) {
 			next = lookEvery
 			continue
 		}
+		bootstrap := d.o.Gate.Bootstrap()
+		if len(bootstrap) > 0 && !d.o.MayProbe() {
+			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
+		}
 		var due []attempt
-		due, next = p.begin(d.o.Gate.Bootstrap(), d.connected(), time.Now())
+		due, next = p.begin(bootstrap, d.connected(), time.Now())
 		for _, a := range due {
 			running.Go(func() {
 				select {
@@ -141,9 +149,10 @@ func (d *Dialer) list(p *plan) {
 	needed := maps.Clone(d.needed)
 	d.mu.Unlock()
 	var members []member
+	own, _ := d.o.Book.Get(d.o.Host.ID())
 	for id, r := range d.o.Book.All() {
 		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {
-			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0})
+			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0, younger: r.After(own)})
 		}
 	}
 	p.setMembers(members)
@@ -170,7 +179,7 @@ func (d *Dialer) report(r result, isNews bool) {
 	case r.self:
 		d.o.Log.Debug("bootstrap address is our own", "addr", r.of.Text)
 	case r.err != nil && isNews:
-		d.o.Log.Warn("peer not reachable, trying on", "addr", r.of.Text, "err", r.err)
+		d.o.Unreachable(r.of.Peer(), r.of.Text, r.err)
 	case r.err != nil:
 		d.o.Log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
 	}
@@ -222,7 +231,7 @@ func (d *Dialer) Unanswered() (lines []string) {
 // ConnectedAt returns the connected peer that has an IP address and port, or "". If the peer has dialled this host, the port is from its
 // record, and the connection has to come from that IP address: a record may name any.
 func (d *Dialer) ConnectedAt(place string) peer.ID {
-	isPlace := func(a ma.Multiaddr) bool { return len(a) > 1 && net.JoinHostPort(a[0].Value(), a[1].Value()) == place }
+	isPlace := func(a ma.Multiaddr) bool { return placeOf(a) == place }
 	ip, _, _ := net.SplitHostPort(place)
 	for _, c := range d.o.Host.Network().Conns() {
 		from := c.RemoteMultiaddr()

@@ -29,6 +29,7 @@ const (
 type outage struct {
 	fails     int
 	since     time.Time // when the first of them began
+	reported  bool
 	inVain    int       // knocks in a row that were answered
 	blinds    int       // blind dials so far
 	nextBlind time.Time // zero: the peer has not seemed to be off yet

@@ -30,6 +30,13 @@ const (
 	refusedMax  = time.Minute
 	forgetAfter = 10 * time.Minute // without an attempt, then a peer is forgotten: it is connected, or a former member
 
+	// A new member dials the others. If they dialled it at the same time, each pair would make two connections. So a host with
+	// enough connections leaves it some time.
+	enough         = 10
+	newMemberFirst = 10 * time.Second
+
+	newsAfter = 10 * time.Second // of an outage: hosts that start together do not answer at once
+
 	// Each spare member that failed rests spareStep longer than the one before it. So a thousand dead ones cost four attempts a second.
 	spareStep = 2 * time.Second
 	spareMax  = 8 * time.Minute
@@ -53,11 +60,12 @@ type plan struct {
 
 // member is another member.
 type member struct {
-	id     peer.ID
-	addrs  []ma.Multiaddr
-	rank   [32]byte // the lowest are preferred
-	met    uint64   // the highest was connected most recently
-	needed bool
+	id      peer.ID
+	addrs   []ma.Multiaddr
+	rank    [32]byte // the lowest are preferred
+	met     uint64   // the highest was connected most recently
+	needed  bool
+	younger bool // it has got its address later than this host
 }
 
 // state is the back-off of one address or peer that is or was not connected.
@@ -179,7 +187,14 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			if connected[m.id] || spare && room <= 0 {
 				continue
 			}
-			st := p.state(string(m.id), now)
+			first := now
+			if m.younger && m.met == 0 && len(connected) >= enough {
+				first = now.Add(newMemberFirst)
+			}
+			st := p.state(string(m.id), first)
+			if m.needed && st.last.IsZero() {
+				st.next = now
+			}
 			var rest time.Duration
 			switch {
 			case st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero(): // it may well answer
@@ -217,9 +232,10 @@ func joined(bootstrap []peeraddr.Target) (all []attempt) {
 	return all
 }
 
-func (p *plan) state(key string, now time.Time) *state {
+// state returns the state of a peer. A new one has its first attempt at this time.
+func (p *plan) state(key string, first time.Time) *state {
 	if p.states[key] == nil {
-		p.states[key] = &state{backoff: redialMin, next: now}
+		p.states[key] = &state{backoff: redialMin, next: first}
 	}
 	return p.states[key]
 }
@@ -231,7 +247,7 @@ func (p *plan) endOutage(key string) {
 	}
 }
 
-// end takes the result of an attempt. It reports whether that is the first failure of a peer that the host counts on.
+// end takes the result of an attempt. It reports whether a peer that the host counts on has now failed for long enough to say so.
 func (p *plan) end(r result, now time.Time) (isNews bool) {
 	st := r.of.state
 	if now.Sub(st.last) > redialReset {
@@ -254,7 +270,9 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 		delay = max(delay, redialMax-delay) // the upper half of the jitter: fewer attempts, and the longest wait stays
 	}
 	st.began, st.last, st.next = time.Time{}, now, now.Add(delay)
-	return st.fails == 1 && !r.of.spare
+	isNews = st.fails > 0 && !st.reported && now.Sub(st.since) >= newsAfter
+	st.reported = st.reported || isNews
+	return isNews && !r.of.spare
 }
 
 // redialAfter returns the back-off: full jitter up to a bound that doubles from redialMin to redialMax. It never ends.

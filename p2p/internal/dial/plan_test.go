@@ -182,3 +182,21 @@ func TestRefusedHostWaitsForATenthOfTheTime(t *testing.T) {
 		}
 	}
 }
+
+func TestNewMemberGetsTimeToDialFirst(t *testing.T) {
+	w := newWorld(enough + 1)
+	w.revive(w.members)
+	newest := w.members[enough]
+	newest.younger = true
+	w.members = w.members[:enough]
+	w.run(time.Second)
+	w.members = append(w.members, newest)
+	w.run(newMemberFirst - time.Second)
+	if w.connected[newest.id] {
+		t.Error("it is dialled at once")
+	}
+	w.run(2 * time.Second)
+	if !w.connected[newest.id] {
+		t.Error("it is never dialled")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -12,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/quic-go/quic-go"
+	"golang.org/x/sys/unix"
 )
 
 // Received returns how many bytes a connection has read from its socket. Streams cannot tell: Noise and yamux hand over 64 KiB at a
@@ -27,6 +29,35 @@ func Received(c network.Conn) uint64 {
 	default:
 		return 0
 	}
+}
+
+// kernelSocket is a connection by TCP, except in tests with a network in memory.
+type kernelSocket interface {
+	syscall.Conn
+	SetKeepAlivePeriod(time.Duration) error
+}
+
+var _ kernelSocket = (*net.TCPConn)(nil)
+
+// Delivered reports whether the other end's kernel has acknowledged all that was sent on a connection. It can tell that only for TCP.
+func Delivered(c network.Conn) (all bool) {
+	var overTCP *countingConn
+	if !c.As(&overTCP) {
+		return false
+	}
+	socket, ok := overTCP.Conn.(kernelSocket)
+	if !ok {
+		return false
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) { // it fails only for a closed socket
+		queued, err := unix.IoctlGetInt(int(fd), unix.TIOCOUTQ)
+		all = err == nil && queued == 0
+	})
+	return all
 }
 
 // The count of a TCP connection is taken below its security, and handed up through the security and the muxer to As.
@@ -68,6 +99,10 @@ var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: countingMuxer{}}}
 // takes a minute on a slow line that several peers share. Dead members are found much sooner, by their silence.
 const socketTimeout = 2 * time.Minute
 
+// libraryPings is the time between the pings of yamux and of the kernel. The agent has its own, and theirs would be most of the cost of
+// a connection at rest.
+const libraryPings = 10 * time.Minute
+
 type countingMuxer struct{}
 
 type muxedConn struct {
@@ -78,8 +113,13 @@ type muxedConn struct {
 func (countingMuxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
 	config := *yamux.DefaultTransport
 	config.ConnectionWriteTimeout = socketTimeout
+	config.EnableKeepAlive = false
+	config.MeasureRTTInterval = libraryPings
 	m, err := config.NewConn(c, isServer, scope)
 	if secured, ok := c.(securedConn); ok && err == nil {
+		if socket, ok := secured.socket.Conn.(kernelSocket); ok {
+			_ = socket.SetKeepAlivePeriod(libraryPings) // else it only costs more
+		}
 		return muxedConn{m, secured.socket}, nil
 	}
 	return m, err

@@ -70,8 +70,9 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 	}
 	h, err := basichost.NewHost(sw, &basichost.HostOpts{
 		EventBus: bus, UserAgent: "syncagent/" + version, EnablePing: true,
-		NegotiationTimeout: limits.Lull, // the name of a protocol may be queued behind data
-		EnableMetrics:      metrics != nil, PrometheusRegisterer: metrics,
+		DisableSignedPeerRecord: true,        // a hello has the addresses, and each connection would verify these once more
+		NegotiationTimeout:      limits.Lull, // the name of a protocol may be queued behind data
+		EnableMetrics:           metrics != nil, PrometheusRegisterer: metrics,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p host: %w", err)

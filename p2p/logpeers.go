@@ -1,0 +1,61 @@
+package p2p
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/logburst"
+)
+
+// peerEvents logs what happens to connections. In a join or a cut, that is the same for many peers.
+type peerEvents struct {
+	*logburst.Log
+	replica Replica
+}
+
+func (e peerEvents) info(message string, p peer.ID, details ...slog.Attr) {
+	e.Event(slog.LevelInfo, message, nameOf(e.replica, p), append([]slog.Attr{slog.String("peer", p.String())}, details...)...)
+}
+
+// unreachable is dial.Options.Unreachable.
+func (e peerEvents) unreachable(p peer.ID, addr string, err error) {
+	name := addr
+	if p != "" {
+		name = nameOf(e.replica, p)
+	}
+	e.Event(slog.LevelWarn, "peer not reachable, trying on", name, slog.String("addr", addr), slog.String("err", err.Error()))
+}
+
+// nameOf returns the name that the policy has for a peer, or else its ID.
+func nameOf(r Replica, p peer.ID) string {
+	if k, err := record.PublicKeyOf(p); err == nil {
+		if alias := r.Rights().Alias(k); alias != "" {
+			return alias
+		}
+	}
+	return p.String()
+}
+
+// namingHandler adds the name to each line that has a peer.ID under the key "peer".
+type namingHandler struct {
+	slog.Handler
+	replica Replica
+}
+
+func (h namingHandler) Handle(ctx context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		p, isPeer := a.Value.Any().(peer.ID)
+		if !isPeer || a.Key != "peer" {
+			continue
+		}
+		if name := nameOf(h.replica, p); name != p.String() {
+			r = r.Clone()
+			r.AddAttrs(slog.String("name", name))
+		}
+		break
+	}
+	return h.Handler.Handle(ctx, r)
+}

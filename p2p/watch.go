@@ -1,0 +1,158 @@
+package p2p
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
+	"syncagent/p2p/limits"
+)
+
+const (
+	neighbours   = 10               // half of them on each side
+	measureEvery = 30 * time.Second // the round trip to a neighbour
+	// restingEvery is the same for the others; jittered. It has to stay below limits.Idle, after which they end the control stream.
+	restingEvery = 90 * time.Second
+	droppedFor   = 10 * time.Minute // how long a peer is remembered that was closed as silent
+)
+
+// watch finds dead connections, at a cost that hardly grows with the network.
+//
+// A host pings only its *neighbours* whenever they are silent: the connected members next to it in the ring of IDs. So every host is
+// watched by some others. The other connections rest until there is a reason for doubt:
+//
+//   - This host has sent the peer a question or news.
+//   - Another host reports the peer as silent. A report leads to a ping and no more, so a false one closes nothing.
+//   - A neighbour has fallen silent, so this host may be cut off from many.
+//
+// Node.tickLoop calls look, and owns all state.
+type watch struct {
+	self      peer.ID
+	sessions  *sessionTable
+	net       network.Network
+	closePeer func(peer.ID)
+
+	looked  time.Time
+	dropped map[peer.ID]time.Time // when peers were last closed as silent
+}
+
+// pingState is what watch keeps of one session.
+type pingState struct {
+	last, next time.Time // next: at the latest
+	open       bool      // nothing has come from the peer since a ping
+	since      time.Time // of the first such ping
+	received   int64     // session.lastReceived then
+}
+
+// ring returns the connected members, and a function that reports whether the one at an index is a neighbour.
+func (w *watch) ring() (members []*session, isNeighbour func(i int) bool) {
+	members = w.sessions.sorted()
+	own, _ := slices.BinarySearchFunc(members, w.self, func(s *session, id peer.ID) int { return cmp.Compare(s.id, id) })
+	return members, func(i int) bool {
+		after := (i - own + len(members)) % len(members)
+		return after < neighbours/2 || after >= len(members)-neighbours/2
+	}
+}
+
+// look sends the pings that are due, and closes the connections of peers that stay silent although they were pinged, or could not be: a
+// dead connection may accept what is written for long, or block a stream that is being opened.
+func (w *watch) look(now time.Time) {
+	late := max(0, now.Sub(cmp.Or(w.looked, now))-hintEvery)
+	w.looked = now
+	var lost []record.PublicKey
+	members, isNeighbour := w.ring()
+	for i, s := range members {
+		p := &s.pings
+		p.open = p.open && p.received == s.lastReceived.Load()
+		switch {
+		case p.open && w.isDead(s, now, late):
+			w.drop(s, now)
+			if isNeighbour(i) {
+				lost = append(lost, s.key)
+			}
+		case s.pingIsDue(now, isNeighbour(i)):
+			s.notePing(now)
+			s.pingSignal.Notify()
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+	report := codec.EncodeKeys(lost)
+	for _, s := range members {
+		s.expectSign()
+		s.tell(codec.FrameSilent, report)
+	}
+}
+
+func (s *session) pingIsDue(now time.Time, isNeighbour bool) bool {
+	if !now.Before(s.pings.next) {
+		return true
+	}
+	if !isNeighbour && !s.signExpected.Load() {
+		return false
+	}
+	sincePing := now.Sub(s.pings.last)
+	awaited := s.pings.open && sincePing < limits.Silent
+	silent := s.silentFor() >= limits.Silent && !awaited
+	return silent || isNeighbour && sincePing >= measureEvery
+}
+
+// notePing notes that a ping is sent. Only the goroutine of watch may call it.
+func (s *session) notePing(now time.Time) {
+	p := &s.pings
+	p.last = now
+	p.next = now.Add(jittered(restingEvery))
+	if !p.open {
+		p.open = true
+		p.since = now
+		p.received = s.lastReceived.Load()
+	}
+}
+
+// isDead judges a peer that has not answered a ping. This process has come late by some time, in which it may not have read the answer.
+func (w *watch) isDead(s *session, now time.Time, late time.Duration) bool {
+	patience := s.answersWithin() + late
+	// A peer that was dropped before, and whose kernel takes our packets, is slow. To connect again would make it slower.
+	if now.Sub(w.dropped[s.id]) < droppedFor && slices.ContainsFunc(w.net.ConnsToPeer(s.id), nethost.Delivered) {
+		patience += limits.Lull
+	}
+	silent := min(s.silentFor(), limits.Silent+now.Sub(s.pings.since)+hintEvery/2) // or a millisecond would cost another look
+	return s.line.Dead(silent, limits.Silent+patience)
+}
+
+func (w *watch) drop(s *session, now time.Time) {
+	maps.DeleteFunc(w.dropped, func(_ peer.ID, at time.Time) bool { return now.Sub(at) >= droppedFor })
+	w.dropped[s.id] = now
+	s.noteClosing("peer is silent, connection closed")
+	s.touch() // once
+	go w.closePeer(s.id)
+}
+
+// noteSilent takes the report of a member. It may be called from any goroutine.
+func (w *watch) noteSilent(payload []byte) error {
+	keys, err := codec.ParseKeys(payload)
+	for _, k := range keys {
+		if s := w.sessions.member(k); s != nil {
+			s.expectSign()
+		}
+	}
+	return err
+}
+
+// answersWithin returns how long to wait for the answer to a ping: longer on a busy machine, where the last one took long.
+func (s *session) answersWithin() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rtt == 0 { // it has not answered any, and a host that starts may have much to do
+		return nethost.DialTimeout
+	}
+	return limits.Dead + 4*s.rtt
+}

@@ -1,0 +1,105 @@
+package p2p
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"syncagent/internal/testslow"
+	"syncagent/p2p/limits"
+	"syncagent/test/wire"
+)
+
+// resting returns the hosts that are no neighbours of one, by their numbers.
+func resting(h *agent, all []*agent) (numbers []int) {
+	members, isNeighbour := h.node.watch.ring()
+	for i, s := range members {
+		if !isNeighbour(i) {
+			numbers = append(numbers, slices.IndexFunc(all, func(other *agent) bool { return other.self == s.key }))
+		}
+	}
+	return numbers
+}
+
+// cutOff drops all packets between the first host and some others.
+func cutOff(t *testing.T, others ...int) {
+	t.Helper()
+	links := map[wire.Link]bool{}
+	for _, other := range others {
+		links[wire.Link{From: 0, To: other}] = true
+		links[wire.Link{From: other, To: 0}] = true
+	}
+	simulationOf(t).Set(links, 0)
+}
+
+// restingCluster has more hosts than neighbours, and nothing left to say.
+func restingCluster(t *testing.T) []*agent {
+	t.Helper()
+	hs := cluster(t, neighbours+5)
+	time.Sleep(2 * syncEvery)
+	return hs
+}
+
+func TestConnectionsRestAndLast(t *testing.T) {
+	testslow.Mark(t)
+	virtual(t, func(t *testing.T) {
+		hs := restingCluster(t)
+		conns := hs[0].node.host.Network().Conns()
+		for _, h := range hs {
+			if n := len(h.node.host.Network().Conns()); n != len(hs)-1 {
+				t.Errorf("%s has %d connections to %d peers", h.name, n, len(hs)-1)
+			}
+		}
+		var longest time.Duration
+		for range 2 * limits.Idle / time.Second {
+			time.Sleep(time.Second)
+			for _, i := range resting(hs[0], hs) {
+				longest = max(longest, hs[0].node.sessions.member(hs[i].self).silentFor())
+			}
+		}
+		if longest < 2*syncEvery {
+			t.Errorf("no connection was silent for more than %s", longest)
+		}
+		if slices.ContainsFunc(conns, network.Conn.IsClosed) {
+			t.Error("a connection at rest was closed")
+		}
+	})
+}
+
+func TestAllHostsNoticeOneThatIsGone(t *testing.T) {
+	testslow.Mark(t)
+	virtual(t, func(t *testing.T) {
+		hs := restingCluster(t)
+		var others []int
+		for i := range hs[1:] {
+			others = append(others, i+1)
+		}
+		cutOff(t, others...)
+		time.Sleep(15 * time.Second)
+		for _, h := range hs[1:] {
+			if h.node.Connected(hs[0].self) || hs[0].node.Connected(h.self) || connectedPeers(h) != len(hs)-2 {
+				t.Errorf("%s has %d peers, and the host that is cut off %d", h.name, connectedPeers(h), connectedPeers(hs[0]))
+			}
+		}
+	})
+}
+
+// TestQuestionFindsADeadConnectionAtRest: `--wait connected` must not wait for it until its timeout.
+func TestQuestionFindsADeadConnectionAtRest(t *testing.T) {
+	testslow.Mark(t)
+	virtual(t, func(t *testing.T) {
+		hs := restingCluster(t)
+		other := resting(hs[0], hs)[0]
+		cutOff(t, other)
+		timeout := time.After(10 * time.Second)
+		if _, err := hs[0].node.Report(t.Context(), hs[other].self); err == nil {
+			t.Error("it answers")
+		}
+		<-timeout
+		if hs[0].node.Connected(hs[other].self) {
+			t.Error("it is still connected")
+		}
+	})
+}
