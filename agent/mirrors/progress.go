@@ -22,6 +22,9 @@ type question struct {
 
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
+	if s.awaitsName(placed.Path) {
+		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
+	}
 	if _, _, staged := record.CutRollout(placed.Path); staged {
 		return s.rolloutProgress(placed)
 	}
@@ -30,9 +33,6 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 
 // progress returns how far the last of all mirrors is that hold a path.
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
-	if s.awaitsName(q.Path) {
-		all = fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
-	}
 	files := s.services.files(q.PathVersion)
 	for _, one := range s.current().list {
 		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot()}
