@@ -306,7 +306,7 @@ func (l *life) endInvitation() bool {
 // typo misspells the path of a rule, and reverts that once all hosts have it.
 func (l *life) typo() bool {
 	at := l.anyLive()
-	serial := at.status().Serial
+	good := at.status().Policy // after rival handovers, two policies have its serial
 	rule := strings.Fields(pick(l, strings.Split(strings.TrimSpace(rules), "\n")[2:]))
 	file := l.edited(at, strings.Join(rule, " "), rule[0]+" /typo"+rule[1]+" "+rule[2])
 	l.t.Log("typo in", rule)
@@ -315,7 +315,7 @@ func (l *life) typo() bool {
 		return true
 	}
 	l.await(func() string {
-		if slices.ContainsFunc(l.live(), func(h *host) bool { return h.status().Serial == serial }) {
+		if slices.ContainsFunc(l.live(), func(h *host) bool { return h.status().Policy == good }) {
 			return "a host lacks the policy with the typo"
 		}
 		return ""
@@ -324,21 +324,21 @@ func (l *life) typo() bool {
 		l.powerCut()
 		time.Sleep(10 * time.Second)
 	}
-	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
+	l.insist(l.anyLive(), "acl", "revert", good)
 	return true
 }
 
 // revert changes a rule, removes hosts, and takes the rule back. The hosts stay out.
 func (l *life) revert() bool {
 	at := l.anyLive()
-	serial := at.status().Serial
+	good := at.status().Policy
 	l.sign(at, "acl", "apply", l.edited(at, "@web peer\n", "@web peer\n@web /unused read\n"))
 	l.quiet()
 	l.retire()
 	l.quiet()
 	pick(l, []func() bool{l.revoke, l.endInvitation})()
 	l.quiet()
-	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
+	l.insist(l.anyLive(), "acl", "revert", good)
 	return true
 }
 
@@ -372,7 +372,7 @@ func (l *life) theft() bool {
 	_, thief := l.newKey(at)
 	l.sign(at, "acl", "admit", "identity thief "+thief)
 	l.quiet()
-	l.handOver(l.anyLive(), "--from", good)
+	l.handOver(l.anyLive(), "--from", good, fmt.Sprint("--drop=", l.lossAccepted)) // only the thief might have a version that readers await
 	return true
 }
 

@@ -68,7 +68,8 @@ func newLife(t *testing.T, seed uint64, oneFile bool) *life {
 	found := l.foundByInit
 	if oneFile {
 		found = l.foundByFile
-		l.kinds = slices.Concat(events, []event{{"grow", (*life).grow}, {"rebuild", (*life).rebuild}})
+		l.deck = []event{{"grow", (*life).grow}, {"rebuild", (*life).rebuild}} // first, while the invitation is open
+		l.kinds = slices.Concat(events, l.deck)
 	}
 	l.admins = []string{found(first, secondID), second}
 	l.sign(first, "acl", "apply", l.edited(first, "@hosts   /  rw\n", rules))
