@@ -81,7 +81,7 @@ func (l *life) rebuild() bool {
 	h.name, h.place = old.plainName, old.place
 	l.install(h, at)
 	l.quiet()
-	l.sign(at, "acl", "admit", h.plainName, "--replace", "-y")
+	l.sign(at, "acl", "admit", h.plainName, "--replace", "-y", fmt.Sprint("--drop=", l.lossAccepted)) // as in theft
 	l.putOut(old)
 	h.name, h.invitation = old.name, nil
 	l.quiet()
