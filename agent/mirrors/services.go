@@ -48,6 +48,8 @@ type serviceInfo struct {
 
 	Waves  waveSettings `json:"waves,omitzero"`
 	Memory string       `json:"memory,omitempty"` // the name of its gate in the memory of the waves; empty: its directory
+
+	End serviceEnd `json:"end,omitzero"` // zero: it runs
 }
 
 // service is one of them, as its last report described it.
@@ -109,6 +111,9 @@ func (s *services) ended(id string) {
 	one := s.list[id]
 	if one == nil {
 		return
+	}
+	if one.End.Time.IsZero() {
+		one.End = one.endAt(time.Now())
 	}
 	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
 		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{},

@@ -108,6 +108,7 @@ func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state)
 	one.Prefix, one.Mode, one.Rollouts, one.Waves = m.GetPrefix(), m.GetMode(), m.GetRollouts(), settings
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
 	one.state, one.seen = now, time.Now()
+	one.End = serviceEnd{}
 	if one.gate != nil {
 		one.gate.note(&now)
 	}

@@ -12,7 +12,7 @@ import (
 	"syncagent/internal/progress"
 )
 
-// endSilent ends the processes that have not reported for too long.
+// endSilent ends the processes that have not reported for too long, and saves all ends.
 func (s *services) endSilent(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -20,8 +20,10 @@ func (s *services) endSilent(now time.Time) {
 		if one.gone.IsZero() && now.Sub(one.seen) > reportKept {
 			s.ended(id)
 			one.gone = one.seen // it hangs since then
+			one.End.Time = one.seen
 		}
 	}
+	s.save()
 }
 
 // states returns that of each service, ordered by directory, with its last answers about some versions.

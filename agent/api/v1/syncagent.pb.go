@@ -658,7 +658,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -8123,6 +8123,8 @@ type HostReport struct {
 	FilesBehind []string `protobuf:"bytes,40,rep,name=files_behind,json=filesBehind,proto3" json:"files_behind,omitempty"`
 	// The same for mirrors whose commands have not passed all files.
 	CommandsBehind []string `protobuf:"bytes,41,rep,name=commands_behind,json=commandsBehind,proto3" json:"commands_behind,omitempty"`
+	// Its mirror and template services that do not run. Only between members.
+	StoppedMirrors []*StoppedMirror `protobuf:"bytes,42,rep,name=stopped_mirrors,json=stoppedMirrors,proto3" json:"stopped_mirrors,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -8283,6 +8285,86 @@ func (x *HostReport) GetCommandsBehind() []string {
 	return nil
 }
 
+func (x *HostReport) GetStoppedMirrors() []*StoppedMirror {
+	if x != nil {
+		return x.StoppedMirrors
+	}
+	return nil
+}
+
+// How far a service had come when it stopped.
+type StoppedMirror struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "/" stands for one that the asker may not read.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// It lacks the versions that were written later.
+	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// Its files lacked earlier ones, too.
+	FilesBehind bool `protobuf:"varint,3,opt,name=files_behind,json=filesBehind,proto3" json:"files_behind,omitempty"`
+	// Its commands had refused a change.
+	Refused       bool `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoppedMirror) Reset() {
+	*x = StoppedMirror{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoppedMirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoppedMirror) ProtoMessage() {}
+
+func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
+func (*StoppedMirror) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *StoppedMirror) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *StoppedMirror) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *StoppedMirror) GetFilesBehind() bool {
+	if x != nil {
+		return x.FilesBehind
+	}
+	return false
+}
+
+func (x *StoppedMirror) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
 // WaveQuestion asks a member whether its mirrors have run a change. Only between members.
 type WaveQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8313,7 +8395,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8325,7 +8407,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8338,7 +8420,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -8446,7 +8528,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8540,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8553,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -8582,7 +8664,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8594,7 +8676,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8607,7 +8689,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -8715,7 +8797,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8727,7 +8809,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8740,7 +8822,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -8929,7 +9011,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8941,7 +9023,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8954,7 +9036,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -9053,7 +9135,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9065,7 +9147,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9078,7 +9160,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -9109,7 +9191,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9121,7 +9203,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9134,7 +9216,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -9168,7 +9250,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9180,7 +9262,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9193,7 +9275,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -9249,7 +9331,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9261,7 +9343,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9274,7 +9356,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -9329,7 +9411,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9423,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9436,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -9418,7 +9500,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9430,7 +9512,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9443,7 +9525,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -9531,7 +9613,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +9625,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +9638,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -9604,7 +9686,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9616,7 +9698,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9629,7 +9711,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -9696,7 +9778,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9708,7 +9790,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9721,7 +9803,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -9785,7 +9867,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9797,7 +9879,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9810,7 +9892,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -9919,7 +10001,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9931,7 +10013,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9944,7 +10026,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 type WaitingResponse struct {
@@ -9957,7 +10039,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9969,7 +10051,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9982,7 +10064,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10007,7 +10089,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10019,7 +10101,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10032,7 +10114,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -10073,7 +10155,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10085,7 +10167,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10149,7 +10231,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10161,7 +10243,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10903,7 +10985,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
 	"\astopped\x18\n" +
 	" \x01(\bR\astopped\x12+\n" +
-	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xe7\x04\n" +
+	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xad\x05\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -10926,7 +11008,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
 	"policyHash\x12!\n" +
 	"\ffiles_behind\x18( \x03(\tR\vfilesBehind\x12'\n" +
-	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\"\xa8\x02\n" +
+	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\x12D\n" +
+	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\"\x96\x01\n" +
+	"\rStoppedMirror\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
+	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xa8\x02\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -11214,7 +11302,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -11330,37 +11418,38 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*HostsResponse)(nil),              // 111: syncagent.v1.HostsResponse
 	(*Host)(nil),                       // 112: syncagent.v1.Host
 	(*HostReport)(nil),                 // 113: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 114: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 115: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 116: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 117: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 118: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 119: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 120: syncagent.v1.MirrorPreparation
-	(*ListedValue)(nil),                // 121: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 122: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 123: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 124: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 125: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 126: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 127: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 128: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 129: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 130: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 131: syncagent.v1.WaitingHost
-	nil,                                // 132: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 133: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 134: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 135: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 136: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 137: google.protobuf.MethodOptions
+	(*StoppedMirror)(nil),              // 114: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 115: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 116: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 117: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 118: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 119: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 120: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 121: syncagent.v1.MirrorPreparation
+	(*ListedValue)(nil),                // 122: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 123: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 124: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 125: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 126: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 127: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 128: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 129: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 130: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 131: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 132: syncagent.v1.WaitingHost
+	nil,                                // 133: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 134: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 135: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 136: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 137: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 138: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	135, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	135, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	135, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	136, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	136, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	136, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	136, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	137, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -11369,14 +11458,14 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	102, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	132, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	133, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	134, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	136, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	133, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	134, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	135, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	137, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	136, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	137, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	107, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -11394,21 +11483,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	135, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	136, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	135, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	136, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	136, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	135, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	137, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	136, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	135, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	136, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	98,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	97,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	93,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -11419,7 +11508,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	97,  // 60: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	12,  // 61: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	12,  // 62: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	135, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	136, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	101, // 64: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	12,  // 65: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	105, // 66: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -11429,138 +11518,140 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	33,  // 70: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	107, // 71: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	12,  // 72: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	136, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	137, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	112, // 74: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 75: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	113, // 76: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 77: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
 	53,  // 78: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	131, // 79: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	115, // 80: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	122, // 81: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	10,  // 82: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	116, // 83: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	122, // 84: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 85: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 86: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	128, // 87: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	126, // 88: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	122, // 89: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	122, // 90: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	120, // 91: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	122, // 92: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	118, // 93: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	119, // 94: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 95: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 96: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	122, // 97: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	122, // 98: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	121, // 99: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	122, // 100: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	127, // 101: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	125, // 102: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	123, // 103: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	122, // 104: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	121, // 105: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	123, // 106: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	122, // 107: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 108: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 109: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 110: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 111: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 112: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 113: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 114: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 115: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 116: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 117: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 118: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 119: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 120: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 121: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 122: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 123: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 124: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 125: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 126: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 127: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 128: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 129: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 130: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 131: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 132: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 133: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 134: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 135: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 136: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 137: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 138: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 139: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 140: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 141: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 142: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 143: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 144: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 145: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 146: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 147: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 148: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 149: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 150: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 151: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 152: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 153: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 154: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 155: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 156: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 157: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 158: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 159: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 160: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 161: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 162: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 163: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 164: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 165: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 166: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 167: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 168: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 169: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 170: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 171: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 172: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 173: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 174: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 175: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 176: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 177: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 178: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 179: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 180: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 181: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 182: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 183: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 184: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 185: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 186: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 187: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 188: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 189: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 190: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 191: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 192: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 193: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 194: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 195: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 196: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 197: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 198: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 199: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	160, // [160:200] is the sub-list for method output_type
-	120, // [120:160] is the sub-list for method input_type
-	119, // [119:120] is the sub-list for extension type_name
-	118, // [118:119] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	132, // 79: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	116, // 80: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	114, // 81: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	136, // 82: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	123, // 83: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	10,  // 84: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	117, // 85: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	123, // 86: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 87: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 88: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	129, // 89: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	127, // 90: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	123, // 91: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	123, // 92: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	121, // 93: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	123, // 94: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	119, // 95: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	120, // 96: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 97: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 98: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	123, // 99: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	123, // 100: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	122, // 101: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	123, // 102: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	128, // 103: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	126, // 104: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	124, // 105: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	123, // 106: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 107: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	124, // 108: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	123, // 109: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 110: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 111: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 112: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 113: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 114: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	132, // 115: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	136, // 116: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 117: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	136, // 118: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	136, // 119: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	138, // 120: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 121: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 122: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 123: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 124: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 125: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 126: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 127: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 128: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 129: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 130: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 131: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 132: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 133: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 134: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 135: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 136: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 137: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 138: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 139: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 140: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 141: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 142: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 143: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 144: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 145: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 146: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 147: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 148: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 149: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	118, // 150: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 151: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 152: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 153: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 154: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	130, // 155: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 156: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 157: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 158: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 159: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 160: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 161: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 162: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 163: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 164: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 165: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 166: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 167: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 168: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 169: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 170: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 171: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 172: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 173: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 174: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 175: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 176: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 177: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 178: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 179: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 180: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 181: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 182: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 183: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 184: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 185: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 186: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 187: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 188: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 189: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	125, // 190: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 191: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 192: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 193: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 194: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	131, // 195: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 196: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 197: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 198: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 199: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 200: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 201: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	162, // [162:202] is the sub-list for method output_type
+	122, // [122:162] is the sub-list for method input_type
+	121, // [121:122] is the sub-list for extension type_name
+	120, // [120:121] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -11589,7 +11680,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   124,
+			NumMessages:   125,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

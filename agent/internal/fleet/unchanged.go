@@ -52,7 +52,7 @@ func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (f
 			prefix = "/"
 		}
 		switch {
-		case m.GetState() == mirrorGone, m.GetState() == MirrorPaused: // its alarm says since when
+		case m.GetState() == mirrorGone, m.GetState() == MirrorPaused: // stoppedOf or its alarm says since when
 		case m.GetState() != mirrorOK, m.GetPending() > 0, m.GetWaits() != "", m.GetUnchecked() != "":
 			files = append(files, prefix)
 		case m.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED:
@@ -60,6 +60,26 @@ func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (f
 		}
 	}
 	return files, commands
+}
+
+// StoppedMirrors is Mirrors that know how far their services had come when they stopped.
+type StoppedMirrors interface {
+	Stopped() []*apiv1.StoppedMirror
+}
+
+// stoppedOf returns stopped_mirrors of a HostReport.
+func stoppedOf(mirrors Mirrors, mayRead func(prefix string) bool) []*apiv1.StoppedMirror {
+	known, ok := mirrors.(StoppedMirrors)
+	if !ok {
+		return nil
+	}
+	all := known.Stopped()
+	for _, m := range all {
+		if !mayRead(m.GetPrefix()) {
+			m.Prefix = "/"
+		}
+	}
+	return all
 }
 
 // fileDoubts returns what the mirrors of a host may not have brought to a stage.
@@ -73,6 +93,14 @@ func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
 	}
 	for _, prefix := range prefixes {
 		all = append(all, fileDoubt{prefix: prefixOrRoot(prefix)})
+	}
+	for _, m := range r.GetStoppedMirrors() {
+		d := fileDoubt{prefix: prefixOrRoot(m.GetPrefix())}
+		wasBehind := m.GetFilesBehind() || m.GetRefused() && stage == progress.StageTriggered
+		if !wasBehind {
+			d.after = m.GetSince().AsTime()
+		}
+		all = append(all, d)
 	}
 	for _, a := range r.GetAlarms() { // earlier releases send nothing else
 		switch a.GetCode() {

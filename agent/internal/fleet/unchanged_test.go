@@ -46,6 +46,10 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 	alarm := func(code string, afterWrite time.Duration) *apiv1.HostReport {
 		return &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: code, Since: timestamppb.New(version.HLC.Time().Add(afterWrite))}}}
 	}
+	stopped := func(m *apiv1.StoppedMirror) *apiv1.HostReport {
+		m.Since = timestamppb.New(version.HLC.Time().Add(time.Hour))
+		return &apiv1.HostReport{StoppedMirrors: []*apiv1.StoppedMirror{m}}
+	}
 	for name, c := range map[string]struct {
 		report      *apiv1.HostReport
 		has, want   progress.Stage
@@ -63,6 +67,9 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		"other mirror behind": {report: &apiv1.HostReport{FilesBehind: []string{"/q"}}, want: mirrored},
 		"command behind":      {report: &apiv1.HostReport{CommandsBehind: []string{"/p"}}, has: mirrored, want: triggered, asks: true, fails: true},
 		"earlier release":     {report: alarm(alarmcode.TriggerFailed, time.Hour), has: mirrored, want: triggered, asks: true, fails: true},
+		"stopped behind":      {report: stopped(&apiv1.StoppedMirror{FilesBehind: true}), has: stored, want: mirrored, asks: true, fails: true},
+		"stopped refusing":    {report: stopped(&apiv1.StoppedMirror{Refused: true}), has: stored, want: triggered, asks: true, fails: true},
+		"stopped with files":  {report: stopped(&apiv1.StoppedMirror{Refused: true}), has: stored, want: mirrored},
 		"stopped after":       {report: alarm(alarmcode.MirrorGone, time.Hour), has: stored, want: mirrored},
 		"stopped before":      {report: alarm(alarmcode.MirrorGone, -time.Hour), has: stored, want: mirrored, asks: true, fails: true},
 	} {

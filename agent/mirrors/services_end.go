@@ -1,0 +1,43 @@
+package mirrors
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
+	"syncagent/sync/mirror"
+)
+
+// serviceEnd is how far a service had come when it stopped. Its alarm cannot say that: it comes later, and anew with each start of the agent.
+type serviceEnd struct {
+	Time        time.Time `json:"time"`
+	FilesBehind bool      `json:"files_behind,omitempty"`
+	Refused     bool      `json:"refused,omitempty"`
+}
+
+// endAt judges by the last report. That may be a second old, so work in progress does not count against the service.
+func (one *service) endAt(now time.Time) serviceEnd {
+	if one.status == nil { // it ran when the agent stopped
+		return serviceEnd{Time: now}
+	}
+	followed := one.word() == mirror.StateOK || one.word() == mirror.StateSyncing
+	return serviceEnd{Time: now, FilesBehind: !followed || one.status.GetWaits() != "", Refused: one.failsInPlace()}
+}
+
+var _ fleet.StoppedMirrors = (*Set)(nil)
+
+// Stopped implements fleet.StoppedMirrors.
+func (s *Set) Stopped() []*apiv1.StoppedMirror { return s.services.stopped() }
+
+func (s *services) stopped() (all []*apiv1.StoppedMirror) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.list {
+		if end := one.End; !end.Time.IsZero() {
+			all = append(all, &apiv1.StoppedMirror{Prefix: one.scope(), Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused})
+		}
+	}
+	return all
+}
