@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
 
@@ -63,15 +66,21 @@ func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
 // awaitFirstSync returns when the agent is not new any more. Until then it holds each list open for a moment, and refuses it. Other
 // errors are left to the calls that follow.
 func (s Source) awaitFirstSync(ctx context.Context, log *slog.Logger) {
-	said := log == nil || s.direct != nil // the agent says it for all its mirrors
+	says := log != nil && s.direct == nil // the agent says it for all its mirrors
+	wasNew := false
 	for ctx.Err() == nil {
 		_, err := s.gaps(ctx, &apiv1.ListRequest{Paths: []string{"/first-sync"}}) // any path will do
-		if codeOf(err) != api.CodeNotArrived {
+		switch code := codeOf(err); {
+		case code == api.CodeNotArrived:
+			if says && !wasNew {
+				log.Info("the files stay as they are until this host has finished its first sync")
+			}
+			wasNew = true
+		case wasNew && slices.Contains([]api.Code{api.CodeUnreachable, api.CodeStopping, api.CodeCanceled}, code):
+			// The agent restarts. As an error, this would be an alarm until the first sync.
+			pause.For(ctx, time.Second)
+		default:
 			return
-		}
-		if !said {
-			said = true
-			log.Info("the files stay as they are until this host has finished its first sync")
 		}
 	}
 }

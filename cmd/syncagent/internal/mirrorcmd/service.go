@@ -16,6 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 	"syncagent/internal/startlimit"
@@ -112,6 +113,10 @@ func noteService(ctx context.Context, env *cli.Env, s *unit.Service) error {
 		r, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 		if err != nil {
 			return err
+		}
+		if r.GetNotSynced() {
+			env.Warn("%s runs, but leaves %s as it is for now: %s", s.Unit(), s.To, firstsync.Cause)
+			return nil
 		}
 		for _, m := range r.GetMirrors() {
 			switch state := mirror.State(m.GetState()); {

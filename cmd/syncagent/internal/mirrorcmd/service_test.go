@@ -92,11 +92,12 @@ func TestServiceNeedsAnUnclaimedTarget(t *testing.T) {
 // mirroringAgent reports one mirror as soon as a service has a file, as if systemd had started it.
 type mirroringAgent struct {
 	apiv1connect.UnimplementedAgentHandler
-	dir string
+	dir   string
+	isNew bool
 }
 
 func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
-	r := &apiv1.StatusResponse{}
+	r := &apiv1.StatusResponse{NotSynced: a.isNew}
 	if len(userfile.Existing(filepath.Join(unit.Files, "mirror-first.env"))) > 0 {
 		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
 	}
@@ -156,6 +157,20 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(unit.Files, "mirror-first.env"))
 	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(unit.Files, "mirror-second.env"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
+	}
+}
+
+func TestServiceOnANewHostWarnsThatItWritesNothingYet(t *testing.T) {
+	fakeSystemd(t)
+	dir := t.TempDir()
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
+	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir, isNew: true}))
+	var stderr strings.Builder
+	args := []string{"mirror", "/a", dir, "--service", "first", "--quiet", "--socket", clitest.Serve(t, mux)}
+	mirrorProgram.Run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
+	if !strings.Contains(stderr.String(), "has not finished its first sync") {
+		t.Errorf("no warning: %s", &stderr)
 	}
 }
 
