@@ -93,6 +93,10 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 	if err != nil {
 		return nil, err
 	}
+	text, err = p.keepHeirs(ctx, env, text)
+	if err != nil {
+		return nil, err
+	}
 	return p.keepFormer(ctx, env, text, *p.now.File)
 }
 

@@ -60,6 +60,12 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		if err != nil {
 			return nil, err
 		}
+		if signed.Serial+1 != p.now.Serial { // otherwise a replacement is the very change to undo
+			text, err = p.keepHeirs(ctx, env, text)
+			if err != nil {
+				return nil, err
+			}
+		}
 		text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
 		if err != nil {
 			return nil, err
