@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -80,9 +81,16 @@ func (d *Dialer) Connect(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 	if s, ok := d.o.Host.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(id) // the library's own back-off grows to minutes
 	}
+	began := time.Now()
 	err := nethost.Connect(ctx, d.o.Host, d.Lookup, id, addrs)
 	if !d.isConnected(id) { // despite an error, the peer may have dialled us, or be too busy to say which protocols it has
 		return err
+	}
+	isNewByTCP := func(c network.Conn) bool {
+		return c.Stat().Direction == network.DirOutbound && c.Stat().Opened.After(began) && peeraddr.Transport(c.RemoteMultiaddr()) == "tcp"
+	}
+	if slices.ContainsFunc(d.o.Host.Network().ConnsToPeer(id), isNewByTCP) {
+		d.pace.note(time.Since(began), time.Now())
 	}
 	d.preferTCP(ctx, id, addrs)
 	return nil

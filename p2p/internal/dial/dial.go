@@ -1,5 +1,5 @@
 // Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
-// full jitter. plan.go decides whom to dial and when, outage.go by which transports, and attempt.go makes one attempt,
+// full jitter. plan.go decides whom to dial and when, pace.go how fast, outage.go by which transports, and attempt.go makes one attempt,
 // with knock.go if the peer seems to be off.
 //
 // The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
@@ -75,6 +75,7 @@ type Dialer struct {
 	o      Options
 	secret [32]byte // for rank
 	wake   pause.Signal
+	pace   pace
 
 	mu       sync.Mutex
 	needed   map[peer.ID]int           // peers that callers wait for, and how many do
@@ -130,6 +131,7 @@ func (d *Dialer) Run(ctx context.Context) {
 		if len(bootstrap) > 0 && !d.o.MayProbe() {
 			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
 		}
+		p.gap, p.slow = d.pace.gap(time.Now())
 		var due []attempt
 		due, next = p.begin(bootstrap, d.connected(), time.Now())
 		for _, a := range due {

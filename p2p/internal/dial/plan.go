@@ -56,6 +56,10 @@ type plan struct {
 	members       map[peer.ID]bool
 	always, spare []member          // the members with an address; always has the preferred and the needed ones
 	states        map[string]*state // by bootstrap text or peer ID
+
+	gap       time.Duration // see pace.gap
+	slow      bool
+	lastPaced time.Time // when the last attempt began that had waited in the queue
 }
 
 // member is another member.
@@ -85,6 +89,7 @@ type attempt struct {
 	blinds int // blind dials of this outage
 	spare  bool
 	urgent bool
+	needed bool
 	state  *state // only the plan uses it
 }
 
@@ -126,6 +131,7 @@ func (p *plan) setMembers(all []member) {
 func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
 	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
 	next = lookEvery
+	paced := p.gap > 0 && len(p.members) > enough && len(connected) > 0
 	running, fresh := 0, 0
 	var queue []attempt
 	for _, st := range p.states {
@@ -143,7 +149,7 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		case !a.state.began.IsZero():
 		case wait > 0:
 			next = min(next, wait)
-		case a.urgent:
+		case paced && (a.needed || a.Addr != nil), a.urgent && (!paced || a.state.seemsOff(now)):
 			due = append(due, a)
 		default:
 			queue = append(queue, a)
@@ -151,10 +157,21 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	})
 	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.next.Compare(b.state.next) })
 	free := max(0, min(maxFresh-fresh, maxAttempts-running))
+	if paced && len(queue) > 0 && free > 0 {
+		free = 0
+		if now.Sub(p.lastPaced) >= p.gap {
+			free = 1
+			p.lastPaced = now
+		}
+		next = min(next, p.gap-now.Sub(p.lastPaced))
+	}
 	due = append(due, queue[:min(len(queue), free)]...)
 	for i, a := range due {
 		a.state.began = now
 		due[i].ways = a.state.choose(now)
+		if paced && p.slow && a.state.fails == 0 {
+			due[i].ways = onlyTCP
+		}
 		due[i].blinds = a.state.blinds
 	}
 	return due, next
@@ -202,7 +219,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			case spare:
 				rest = min(time.Duration(place)*spareStep, spareMax)
 			}
-			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, spare: spare, urgent: place < maxUrgent, state: st}, rest)
+			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, spare: spare, urgent: place < maxUrgent, needed: m.needed, state: st}, rest)
 			place++
 		}
 	}

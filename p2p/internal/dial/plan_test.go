@@ -200,3 +200,22 @@ func TestNewMemberGetsTimeToDialFirst(t *testing.T) {
 		t.Error("it is never dialled")
 	}
 }
+
+func TestSlowHandshakesMeanFewerAttempts(t *testing.T) {
+	w := newWorld(connections)
+	w.revive(w.members)
+	w.connected[w.members[0].id] = true
+	w.members[connections-1].needed = true
+	var p pace
+	p.note(time.Second/2, w.now)
+	w.plan.gap, w.plan.slow = p.gap(w.now)
+	w.run(10 * time.Second)
+	if w.attempts > 10 || !w.connected[w.members[connections-1].id] {
+		t.Errorf("%d attempts; the needed member is connected: %t", w.attempts, w.connected[w.members[connections-1].id])
+	}
+	w.plan.gap, w.plan.slow = p.gap(w.now.Add(paceFor))
+	w.run(time.Second)
+	if len(w.connected) != connections {
+		t.Errorf("%d connections after the busy time", len(w.connected))
+	}
+}

@@ -115,7 +115,7 @@ func (countingMuxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope)
 	config.ConnectionWriteTimeout = socketTimeout
 	config.EnableKeepAlive = false
 	config.MeasureRTTInterval = libraryPings
-	m, err := config.NewConn(c, isServer, scope)
+	m, err := config.NewConn(gathering(c), isServer, scope)
 	if secured, ok := c.(securedConn); ok && err == nil {
 		if socket, ok := secured.socket.Conn.(kernelSocket); ok {
 			_ = socket.SetKeepAlivePeriod(libraryPings) // else it only costs more
