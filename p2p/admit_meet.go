@@ -106,8 +106,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
 func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 	rights := ad.replica.Rights()
-	policy, ok := rights.(optional.Inviter)
-	mayHaveParts := ok && policy.InvitesPermanently()
+	mayHaveParts := invitesPermanently(rights)
 	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil
 	}
@@ -120,6 +119,11 @@ func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 		}
 	}
 	return targets
+}
+
+func invitesPermanently(rights record.Rights) bool {
+	policy, ok := rights.(optional.Inviter)
+	return ok && policy.InvitesPermanently()
 }
 
 // meetAt looks at the hosts behind one address, and notes the outcome in m.

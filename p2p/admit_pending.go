@@ -66,8 +66,9 @@ func (w *waitingHosts) noteInvitation(key record.PublicKey, shown bool) {
 	}
 }
 
-// needsAdmin reports whether a host has waited for so long that only an admin can let it in.
-func (w *waitingHosts) needsAdmin(key record.PublicKey) bool {
+// needsAdmin reports whether a host has waited for so long that only an admin can let it in. Where hosts usually have an
+// invitation, it takes a handshake to tell.
+func (w *waitingHosts) needsAdmin(key record.PublicKey, usuallyInvited bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	one := w.all[key]
@@ -77,7 +78,7 @@ func (w *waitingHosts) needsAdmin(key record.PublicKey) bool {
 	case one.uninvited:
 		return time.Since(one.Since) >= joinTime
 	}
-	return time.Since(one.Since) >= handshakeTime
+	return !usuallyInvited && time.Since(one.Since) >= handshakeTime
 }
 
 // callers returns the hosts that may be members of a network, and have called within a time. For one that has called for long, the

@@ -146,9 +146,7 @@ func (n *Node) readControl(s *session, f *codec.Conn) error {
 				return err
 			}
 			if !s.line.Slow() {
-				s.mu.Lock()
-				s.rtt = max(uptime()-p.Sent, 0)
-				s.mu.Unlock()
+				s.noteRoundTrip(max(uptime()-p.Sent, 0))
 			}
 			s.noteTime(p.Milli)
 			s.noteAnswer(p, last.Digest)

@@ -126,7 +126,7 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 	}
 	ip, _ := manet.ToIP(addr)
 	g.waiting.add(key, "", ip.String())
-	if g.waiting.needsAdmin(key) {
+	if g.waiting.needsAdmin(key, invitesPermanently(g.replica.Rights())) {
 		g.lines.warn(aboutAdmission, p, "host refused, it is no member", "addr", addr,
 			"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
 	}

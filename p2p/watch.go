@@ -156,3 +156,11 @@ func (s *session) answersWithin() time.Duration {
 	}
 	return limits.Dead + 4*s.rtt
 }
+
+// noteRoundTrip takes the time that the answer to a ping took. A busy peer gets more time on its streams, too.
+func (s *session) noteRoundTrip(rtt time.Duration) {
+	s.line.SetPatience(min(4*rtt, limits.Lull))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rtt = rtt
+}
