@@ -3,8 +3,10 @@ package p2p
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -31,7 +33,7 @@ const probeEnds = 500 * time.Millisecond
 
 // closeOlder closes the connections that a new one replaces, once it has lasted. A peer dials only when it has none, so the older
 // ones are dead, and our streams would stay on them until they time out. If two were opened at the same time, both sides
-// have dialled. Then the side with the lower ID closes the one that is used less.
+// have dialled. The gater refuses most such twins, and the side with the lower ID closes the rest.
 func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 	if !pause.For(ctx, probeEnds) || c.IsClosed() {
 		return
@@ -43,21 +45,21 @@ func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 			n.log.Debug("connection closed, a new one came", "peer", c.RemotePeer())
 			_ = old.Close()
 		case old != c && olderBy >= 0 && n.me.id < c.RemotePeer():
-			n.closeTwin(old, c)
+			closeTwin(old, c)
 		}
 	}
 }
 
-// closeTwin closes one of two connections to a peer.
-func (n *Node) closeTwin(older, newer network.Conn) {
-	n.closingTwin.Lock()
-	defer n.closingTwin.Unlock()
+// closeTwin closes one of two connections to a peer, if the other has both streams of gossip. Gossipsub forgets the subscription of a
+// peer when either stream ends, and would never send it a message again.
+func closeTwin(a, b network.Conn) {
+	isOther := func(st network.Stream) bool { return !slices.Contains(pubsub.GossipSubDefaultProtocols, st.Protocol()) }
+	gossips := func(c network.Conn) bool { return len(slices.DeleteFunc(c.GetStreams(), isOther)) == 2 }
 	switch {
-	case older.IsClosed() || newer.IsClosed():
-	case older.Stat().NumStreams > newer.Stat().NumStreams:
-		_ = newer.Close()
-	default:
-		_ = older.Close()
+	case gossips(a):
+		_ = b.Close()
+	case gossips(b):
+		_ = a.Close()
 	}
 }
 

@@ -50,6 +50,7 @@ type gater struct {
 	limits  *limits.Members
 	waiting *waitingHosts
 	lines   *logLimiter
+	connsTo func(peer.ID) []network.Conn // of the host, which is made with the gater; set before it opens
 
 	opened  atomic.Bool // the node has its replica, and with it the policy
 	paused  atomic.Bool
@@ -253,12 +254,24 @@ func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool { return g.admits()
 
 func (g *gater) InterceptSecured(dir network.Direction, p peer.ID, addrs network.ConnMultiaddrs) bool {
 	if g.role(p) != stranger {
-		return true
+		return !g.isTwin(dir, p)
 	}
 	if dir == network.DirInbound {
 		g.refused(p, addrs.RemoteMultiaddr())
 	}
 	return false
+}
+
+// isTwin reports whether a new connection is not needed, because both sides have dialled. A host drops its own if that of the peer was
+// first. If each had its own first, that of the lower ID stays.
+func (g *gater) isTwin(dir network.Direction, p peer.ID) bool {
+	if g.connsTo == nil || dir == network.DirInbound && g.me.id > p {
+		return false
+	}
+	return slices.ContainsFunc(g.connsTo(p), func(c network.Conn) bool {
+		mayBeDead := dir == network.DirInbound && time.Since(c.Stat().Opened) > limits.Dead
+		return c.Stat().Direction != dir && !c.IsClosed() && !mayBeDead
+	})
 }
 
 func (g *gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }

@@ -163,7 +163,6 @@ type Node struct {
 	absent       []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
 	rolesChanged pause.Signal   // the policy, its texts or the bootstrap addresses may have changed
 	reconciling  sync.Mutex     // held during reconcile, and taken before mu
-	closingTwin  sync.Mutex     // so that two choices cannot close both connections
 
 	mu       sync.Mutex       // held while a session begins or ends, and taken before the locks of the parts
 	removing map[peer.ID]bool // former members that are being sent the reason

@@ -59,6 +59,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.gate.connsTo = n.host.Network().ConnsToPeer
 	n.dialer, err = dial.New(dial.Options{
 		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
 		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe,
