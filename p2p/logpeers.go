@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -8,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/logburst"
+	"syncagent/p2p/internal/nethost"
 )
 
 // peerEvents logs what happens to connections. In a join or a cut, that is the same for many peers.
@@ -26,7 +28,7 @@ func (e peerEvents) unreachable(p peer.ID, addr string, err error) {
 	if p != "" {
 		name = nameOf(e.replica, p)
 	}
-	e.Event(slog.LevelWarn, "peer not reachable, trying on", name, slog.String("addr", addr), slog.String("err", err.Error()))
+	e.Event(slog.LevelWarn, "peer not reachable, trying on", name, slog.String("addr", addr), slog.String("err", cmp.Or(nethost.Cause(err), "no answer in time")))
 }
 
 // nameOf returns the name that the policy has for a peer, or else its ID.

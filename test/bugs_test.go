@@ -140,7 +140,7 @@ var bugs = []bug{
 		{`st.began, st.last, st.next = time.Time{}, now, now.Add(delay)`, `SAME; if BUG { st.next = now.Add(24 * time.Hour) }`},
 	}},
 	{"no-sync", by("p2p", "TestConvergeBySync"), []edit{
-		{"// for what was wanted before it came\n\tif role == member", `SAME && !BUG`},
+		{`if role == member && !s.further`, `SAME && !BUG`},
 		{`lacksNothing := sy.holdsAllOf(d.Digest)`, `if BUG { return d, nil }; SAME`},
 	}},
 

@@ -143,7 +143,7 @@ func (b sandbox) obstacle(dir string, mayWrite func(dir string) bool) string {
 	}
 	closed := record.AnyCovers(b.readOnly, at) && !record.AnyCovers(b.writable, at)
 	if !mayWrite(at) || closed && at != whole {
-		steps = append(steps, fmt.Sprintf("run mkdir -p %[1]s && chown %[2]s %[1]s", shell.Quote(dir), b.user))
+		steps = append(steps, fmt.Sprintf("run mkdir -p %[1]s && chown %[2]s %[1]s", shell.Quote(dir), shell.Quote(b.user)))
 	}
 	if closed {
 		steps = append(steps, "add ReadWritePaths=-"+dir+" under [Service] with systemctl edit syncagent, and restart the agent")
