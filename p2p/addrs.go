@@ -43,6 +43,7 @@ type addrExchange struct {
 	book       *addrbook.Book
 	sessions   *sessionTable
 	replica    Replica
+	rush       *rush
 	wakeDialer func()
 	log        *slog.Logger
 	unsaved    pause.Signal // the book may have changed
@@ -52,6 +53,7 @@ type addrExchange struct {
 	members   int
 	records   int
 	asked     time.Time
+	lacks     bool // records are missing, and something has changed since then
 }
 
 func parseAnnounce(announce []string) (addrs []ma.Multiaddr, err error) {
@@ -200,9 +202,11 @@ func (ax *addrExchange) look(now time.Time) {
 		}
 		ax.book.Meet(ids)
 	}
-	due := changed && records < members || now.Sub(ax.asked) >= askEvery
+	ax.lacks = (ax.lacks || changed) && records < members
+	due := ax.lacks && !ax.rush.lasts() || now.Sub(ax.asked) >= askEvery
 	if due && len(connected) > 0 && len(connected) < members-1 {
 		ax.asked = now
+		ax.lacks = false
 		connected[rand.IntN(len(connected))].tell(codec.FrameHeld, ax.held())
 	}
 }
@@ -278,7 +282,7 @@ func (ax *addrExchange) isNews(from peer.ID, last addrbook.Record) bool {
 	if hasMoved := last.Signed != nil; hasMoved || s == nil {
 		return true
 	}
-	return !s.further || s.peerStage() != firstsync.Synced
+	return !ax.rush.lasts() && (!s.further || s.peerStage() != firstsync.Synced)
 }
 
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.

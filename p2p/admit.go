@@ -33,6 +33,7 @@ const (
 	joinAgain      = time.Minute            // and then
 	joinHandshakes = 8                      // so many are to have it: others at the bootstrap addresses may be no members either
 	joinStagger    = 500 * time.Millisecond // after that, an address that does not answer stops holding up the next one
+	joinBusy       = 5 * time.Second        // the same for one that takes the connection
 	offerRetry     = time.Minute            // how often a peer that still refuses is asked again
 	offerEvery     = time.Second            // how often hosts that refuse are looked for
 	unprovenAfter  = 20 * time.Second       // connected to no member but to another peer, then that is reported
@@ -77,7 +78,7 @@ func (ad *admission) joinLoop(ctx context.Context) {
 	for delay := joinRetry / 3; pause.For(ctx, delay); delay = joinRetry {
 		raised := refusal != ""
 		due := !time.Now().Before(next)
-		if due && !ad.isMember() && !ad.gate.Paused() {
+		if due && !ad.isMember() && !ad.gate.Paused() && !ad.gate.joining.Load() {
 			next, refusal = ad.join(ctx)
 		}
 		if ad.isMember() { // by a handshake, or an admin has admitted it
@@ -104,6 +105,7 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 	defer cancel()
 	for met, open := 0, 0; met < joinHandshakes && len(targets)+open > 0; {
 		var impatient <-chan time.Time
+		taken := ad.handshaker.taken()
 		if len(targets) > 0 && met+open < joinHandshakes { // those that are open may only be slow
 			t := targets[0]
 			asking.Go(func() { outcomes <- outcome{t.Text, ad.handshakeWith(ctx, t.ID, t.Addr)} })
@@ -112,10 +114,17 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 		var o outcome
 		select {
 		case <-impatient:
-			continue
+			if ad.handshaker.taken() == taken {
+				continue
+			}
+			select { // it is there and busy, and so are the others most likely
+			case <-time.After(joinBusy):
+				continue
+			case o = <-outcomes:
+			}
 		case o = <-outcomes:
-			open--
 		}
+		open--
 		if ad.isMember() {
 			ad.dialer.Wake()
 			break

@@ -80,10 +80,28 @@ func (fo *founder) run(ctx context.Context) {
 	var busy retry
 	for ctx.Err() == nil && fo.stages.stage() == firstsync.Alone {
 		next := time.Now().Add(min(max(surveyFirst, time.Since(began)/10), foundAfter))
+		if fo.gate.joining.Load() {
+			fo.gate.queued.Store(true) // until the outcome is known
+		} else if !fo.admission.isMember() {
+			fo.gate.queued.Store(false)
+		}
 		if fo.shouldSurvey() && !time.Now().Before(busy.after) {
 			fo.look(ctx, began, &busy)
 		}
 		fo.wake.WaitOr(ctx, time.After(time.Until(next)))
+	}
+	if fo.stages.own != nil {
+		fo.spareBootstrapHosts(ctx)
+	}
+}
+
+// spareBootstrapHosts leaves the other bootstrap hosts alone during the first sync. It brings their keys and addresses.
+func (fo *founder) spareBootstrapHosts(ctx context.Context) {
+	end := time.Now().Add(nethost.DialTimeout) // the sync may be stuck
+	for again := true; again && len(fo.sessions.sorted()) > 0; {
+		fo.gate.queued.Store(true)
+		wasNew := fo.stages.isNew()
+		again = pause.For(ctx, surveyFirst) && wasNew && time.Now().Before(end)
 	}
 }
 
@@ -106,6 +124,7 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	took := time.Since(asked)
 	allBusy := len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
 	fo.gate.queued.Store(allBusy)
+	fo.dialer.Wake()
 	if allBusy {
 		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))
 	}

@@ -70,9 +70,13 @@ type handshaker struct {
 	replica  Replica
 
 	firstSync   *firstsync.State
+	reached     atomic.Int64 // see taken
 	refuserBase atomic.Pointer[time.Time]
 	sought      atomic.Bool // see isSought
 }
+
+// taken returns how many connections for handshakes other hosts have taken so far.
+func (h *handshaker) taken() int64 { return h.reached.Load() }
 
 // isSought reports whether this host has turned out to be at a bootstrap address: it has reached itself, or a member of its policy has
 // come for a handshake.
@@ -83,7 +87,14 @@ func (h *handshaker) refuserClock() *time.Time { return h.refuserBase.Load() }
 
 // connect opens a connection for asStranger, on which nothing waits longer than ctx lasts.
 func (h *handshaker) connect(ctx context.Context, place string) (s sec.SecureConn, hangUp func(), err error) {
-	s, err = h.tcp.Secured(ctx, h.me.key, place, nethost.ProtoStranger)
+	noting := nethost.TCP{Dial: func(ctx context.Context, place string) (net.Conn, error) {
+		c, err := h.tcp.DialContext(ctx, "tcp", place)
+		if err == nil {
+			h.reached.Add(1)
+		}
+		return c, err
+	}}
+	s, err = noting.Secured(ctx, h.me.key, place, nethost.ProtoStranger)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -32,19 +32,36 @@ const (
 )
 
 // Join shows the invitation of this host at the bootstrap addresses, until it is a member, all were asked, or ctx ends. It reports
-// whether a member has refused the invitation.
+// whether a member has refused the invitation. A handshake with a busy host goes on after that: a new one would cost it more.
 func (n *Node) Join(ctx context.Context) (refused bool) {
 	n.gate.joining.Store(true)
-	defer n.dialer.Wake()
-	defer n.founder.lookAgain()
-	defer n.gate.joining.Store(false)
-	for !n.gate.isOpen() {
-		if !pause.For(ctx, openPoll) {
-			return false
+	outcome := make(chan bool, 1)
+	select {
+	case n.joins <- outcome:
+	case <-ctx.Done():
+		n.gate.joining.Store(false)
+		return false
+	}
+	select {
+	case refused = <-outcome:
+	case <-ctx.Done():
+	}
+	return refused
+}
+
+// serveJoins does the work of Join.
+func (n *Node) serveJoins(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case outcome := <-n.joins:
+			_, refusal := n.admission.join(ctx)
+			n.gate.joining.Store(false)
+			n.founder.lookAgain()
+			outcome <- refusal != ""
 		}
 	}
-	_, refusal := n.admission.join(ctx)
-	return refusal != ""
 }
 
 // meeting is the state of the search at one bootstrap address.
@@ -110,7 +127,7 @@ func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil
 	}
-	if ad.handshaker.isAlone() { // the founder looks
+	if ad.handshaker.isAlone() || !ad.gate.mayProbe() { // the founder looks
 		return nil
 	}
 	for _, t := range ad.gate.Bootstrap() {
@@ -134,7 +151,8 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
-	if connected && len(places) == 1 {
+	aboutTo := m.delay < meetSilent && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
+	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())
 		return
 	}

@@ -168,6 +168,7 @@ func (n *Node) followPolicy(ctx context.Context) {
 	var announced [32]byte
 	for n.rolesChanged.Wait(ctx) {
 		n.reconcile(ctx)
+		n.rush.noteMembers()
 		n.dialer.Wake()
 		texts := n.policies.texts()
 		if texts == announced { // an invited host has come or gone

@@ -58,7 +58,7 @@ type gater struct {
 
 	// A new host learns by its handshakes who is at the bootstrap addresses. Probes would add to the load of those hosts.
 	joining atomic.Bool // Node.Join runs
-	queued  atomic.Bool // one of them was too busy for the last handshake
+	queued  atomic.Bool // they were too busy for the last handshake, or one of them is sending the first sync
 
 	mu      sync.Mutex
 	targets []peeraddr.Target // the bootstrap addresses, whose peers are pinned

@@ -136,6 +136,7 @@ type Node struct {
 
 	life     *lifetime
 	stages   stages
+	rush     *rush
 	sessions *sessionTable
 	routes   *routeTable
 	waiting  *waitingHosts
@@ -160,9 +161,10 @@ type Node struct {
 	broadcaster *broadcaster
 	fetcher     *fetcher
 
-	absent       []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
-	rolesChanged pause.Signal   // the policy, its texts or the bootstrap addresses may have changed
-	reconciling  sync.Mutex     // held during reconcile, and taken before mu
+	absent       []ma.Multiaddr   // addresses of Listen that the host lacks; owned by New, then by tickLoop
+	joins        chan chan<- bool // the calls of Join
+	rolesChanged pause.Signal     // the policy, its texts or the bootstrap addresses may have changed
+	reconciling  sync.Mutex       // held during reconcile, and taken before mu
 
 	mu       sync.Mutex       // held while a session begins or ends, and taken before the locks of the parts
 	removing map[peer.ID]bool // former members that are being sent the reason
@@ -304,7 +306,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
-		n.founder.run,
+		n.founder.run, n.serveJoins,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

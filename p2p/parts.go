@@ -41,10 +41,11 @@ func assemble(o Options, me identity) (*Node, error) {
 	n := &Node{
 		me: me, connections: o.Connections, replica: replica, alarm: o.Alarm, log: log, events: events,
 		life: life, sessions: sessions, routes: routes, waiting: waiting, book: book, stats: stats,
-		limits:       limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
-		rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
+		limits: limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
+		joins:  make(chan chan<- bool), rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
 	}
 	n.stages = stages{own: o.FirstSync, sessions: sessions, wakeSyncer: pause.NewSignal(), log: log}
+	n.rush = &rush{replica: replica, book: book}
 
 	// The connections.
 	n.gate = newGater(me, replica, n.limits, waiting, lines)
@@ -62,7 +63,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.gate.connsTo = n.host.Network().ConnsToPeer
 	n.dialer, err = dial.New(dial.Options{
 		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
-		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe,
+		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe, Rush: n.rush.lasts,
 	})
 	if err != nil {
 		_ = n.host.Close()
@@ -72,7 +73,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.watch = &watch{self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
 	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
-		replica: replica, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
+		replica: replica, rush: n.rush, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
 	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, gate: n.gate, meter: n.meter,
 		addrs: n.addrs, stages: n.stages, replica: replica, events: events}
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
@@ -91,7 +92,8 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,
-		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
+		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log,
+		rush: n.rush, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
 	n.broadcaster = &broadcaster{me: me, connections: o.Connections, sessions: sessions, open: open,
 		echoesWithin: n.querier.echoesWithin, syncer: n.syncer, seen: seen, gate: n.gate, meter: n.meter, replica: replica,
 		stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}

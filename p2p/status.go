@@ -43,8 +43,8 @@ func (n *Node) Peers() []PeerStatus {
 		sessions[s.key] = s
 	}
 	rights := n.replica.Rights()
-	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() []record.Position { return n.replica.Vector(n.me.public) })
-	var out []PeerStatus
+	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() chainEnds { return endsOf(n.replica.Vector(n.me.public)) })
+	out := make([]PeerStatus, 0, len(sessions))
 	for _, k := range rights.Members() {
 		if k == n.me.public || sessions[k] != nil {
 			continue
@@ -71,7 +71,9 @@ func (n *Node) Peers() []PeerStatus {
 		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest
 		if !p.Equal {
-			p.Lag = lag(vector(), s.vector)
+			if len(s.vector) > 0 {
+				p.Lag = vector().lag(s.vector)
+			}
 			p.Equal = p.Lag == 0 && s.hello != nil && s.hello.Format < 2 // its digest says nothing
 		}
 		if s.hello != nil {
@@ -105,18 +107,28 @@ func (n *Node) sameBlocks(s *session, ours, theirs [32]byte) bool {
 }
 
 // lag returns the number of blocks that theirs covers and ours does not.
-func lag(ours, theirs []record.Position) int {
-	type chain struct {
-		origin      record.PublicKey
-		incarnation uint64
+func lag(ours, theirs []record.Position) int { return endsOf(ours).lag(theirs) }
+
+type chainID struct {
+	origin      record.PublicKey
+	incarnation uint64
+}
+
+// chainEnds has the number of the last block of each chain.
+type chainEnds map[chainID]uint64
+
+func endsOf(vector []record.Position) chainEnds {
+	ends := make(chainEnds, len(vector))
+	for _, p := range vector {
+		ends[chainID{p.Origin, p.Incarnation}] = p.Seq
 	}
-	have := make(map[chain]uint64, len(ours))
-	for _, p := range ours {
-		have[chain{p.Origin, p.Incarnation}] = p.Seq
-	}
+	return ends
+}
+
+func (have chainEnds) lag(theirs []record.Position) int {
 	total := uint64(0)
 	for _, p := range theirs {
-		if h := have[chain{p.Origin, p.Incarnation}]; p.Seq > h {
+		if h := have[chainID{p.Origin, p.Incarnation}]; p.Seq > h {
 			total += p.Seq - h
 		}
 	}

@@ -51,6 +51,7 @@ type syncer struct {
 	seen     *seenBlocks
 	gate     *gater
 	meter    *meter
+	rush     *rush
 	stages   stages
 	replica  Replica
 	stats    *counters
@@ -59,6 +60,7 @@ type syncer struct {
 
 	wake    pause.Signal                        // a session may need a sync
 	changed atomic.Int64                        // uptime when the replica got its last block
+	ended   atomic.Pointer[time.Time]           // the last sync; nil: there was none
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
 }
@@ -204,9 +206,13 @@ func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, 
 func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, next time.Duration) {
 	next = time.Minute
 	var since time.Time
+	rested := now.Add(sy.restLeft())
 	for _, s := range among {
 		s.mu.Lock()
 		ready, due := s.readyAt(now, sy.holdsAllOf, sy.quietFor())
+		if !s.urgent && len(s.gaps) == 0 {
+			ready = later(ready, rested)
+		}
 		if sy.stages.isNew() && s.stage == firstsync.Synced && !s.syncing { // also if it has the same blocks
 			ready, due = s.syncRetry.after, true
 		}
@@ -221,6 +227,15 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 		}
 	}
 	return pick, next
+}
+
+// restLeft returns how long a sync has to wait that only a hint has asked for.
+func (sy *syncer) restLeft() time.Duration {
+	ended := sy.ended.Load()
+	if ended == nil || !sy.rush.lasts() {
+		return 0
+	}
+	return max(0, maxQuietWait-time.Since(*ended))
 }
 
 // shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can
@@ -290,6 +305,7 @@ func later(a, b time.Time) time.Time {
 // noteSync takes the outcome of a sync.
 func (sy *syncer) noteSync(s *session, r synced, err error) {
 	now := time.Now()
+	sy.ended.Store(&now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.syncing = false

@@ -27,7 +27,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		n.events.Flush()
 		n.addrs.look(now)
 		reportDiverged(n.divergence())
-		if d := n.replica.BlockDigest(); d != sent {
+		if d := n.replica.BlockDigest(); d != sent && !n.rush.lasts() {
 			sent = d
 			n.syncer.hintSome()
 		}

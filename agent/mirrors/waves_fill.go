@@ -42,7 +42,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	var answers, ofFailing [][]mirror.Planned
 	var unsaid bool
 	var mu sync.Mutex
-	for some := range slices.Chunk(hosts, atOnce/2) {
+	for _, some := range fillRounds(hosts) {
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
@@ -81,6 +81,31 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		return nil, false, nil
 	}
 	return nil, false, api.Errorf(api.CodeBusy, "%s; the directory stays empty until that is repaired or confirmed", doubt)
+}
+
+// fillRounds divides hosts, the last step first, into those that are asked together. A new host of a large network has few connections
+// yet, and questions through relays would all load its bootstrap hosts. So it begins with the connected hosts of the later half, and
+// adds only as many others as it needs.
+func fillRounds(hosts []p2p.PeerStatus) (rounds [][]p2p.PeerStatus) {
+	const most = atOnce / 2
+	if len(hosts) <= most {
+		return [][]p2p.PeerStatus{hosts}
+	}
+	var near, others []p2p.PeerStatus
+	for i, h := range hosts {
+		if h.Connected && i < len(hosts)/2 {
+			near = append(near, h)
+		} else {
+			others = append(others, h)
+		}
+	}
+	left := slices.Concat(near, others)
+	for size := max(len(near), fillWitnesses); len(left) > 0; size++ {
+		n := min(size, most, len(left))
+		rounds = append(rounds, left[:n])
+		left = left[n:]
+	}
+	return rounds
 }
 
 // stopIn says which member has stopped a change by an answer to a fill; empty: none.

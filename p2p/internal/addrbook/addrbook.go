@@ -56,8 +56,8 @@ type Record struct {
 	seq uint64
 }
 
-// After reports whether a record was signed later than another, by the clocks of their hosts.
-func (r Record) After(other Record) bool { return r.seq > other.seq }
+// Time returns when the record was signed, by the clock of its host.
+func (r Record) Time() time.Time { return time.Unix(0, int64(r.seq)) }
 
 // bookFile is the layout of the file. The records prove themselves. The peer that was connected most recently comes first.
 type bookFile struct {
@@ -180,6 +180,19 @@ func (b *Book) Len() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.peers)
+}
+
+// SignedWithin counts the records that were signed at most so long ago.
+func (b *Book) SignedWithin(d time.Duration) (count int) {
+	now := time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range b.peers {
+		if now.Sub(r.Time()).Abs() <= d {
+			count++
+		}
+	}
+	return count
 }
 
 // All returns the newest record of each peer.

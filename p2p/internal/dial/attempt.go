@@ -38,7 +38,7 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 			r.id = id
 			return r
 		}
-		id, at, err := d.FindPeer(ctx, a.Addr)
+		id, at, err := d.whoIsAt(ctx, a.Target)
 		r.self = id == d.o.Host.ID()
 		if r.self || err != nil {
 			r.err = err
@@ -60,6 +60,18 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		}
 	}
 	return r
+}
+
+// whoIsAt is FindPeer, which it saves at the first attempt if a member has this address in its record.
+func (d *Dialer) whoIsAt(ctx context.Context, t peeraddr.Target) (peer.ID, ma.Multiaddr, error) {
+	if t.Found == "" && len(d.o.Host.Network().Peers()) > 0 {
+		for id, r := range d.o.Book.All() {
+			if id != d.o.Host.ID() && d.o.Gate.IsMember(id) && !d.isConnected(id) && slices.ContainsFunc(r.Addrs, t.Addr.Equal) {
+				return id, t.Addr, nil
+			}
+		}
+	}
+	return d.FindPeer(ctx, t.Addr)
 }
 
 // placeOf returns host:port of an address, or "".
@@ -86,11 +98,11 @@ func (d *Dialer) Connect(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 	if !d.isConnected(id) { // despite an error, the peer may have dialled us, or be too busy to say which protocols it has
 		return err
 	}
-	isNewByTCP := func(c network.Conn) bool {
-		return c.Stat().Direction == network.DirOutbound && c.Stat().Opened.After(began) && peeraddr.Transport(c.RemoteMultiaddr()) == "tcp"
-	}
-	if slices.ContainsFunc(d.o.Host.Network().ConnsToPeer(id), isNewByTCP) {
-		d.pace.note(time.Since(began), time.Now())
+	for _, c := range d.o.Host.Network().ConnsToPeer(id) {
+		isNew := c.Stat().Direction == network.DirOutbound && c.Stat().Opened.After(began)
+		if waited, known := nethost.Waited(c, time.Since(began)); isNew && known {
+			d.pace.note(waited, time.Now())
+		}
 	}
 	d.preferTCP(ctx, id, addrs)
 	return nil

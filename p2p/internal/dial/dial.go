@@ -62,6 +62,8 @@ type Options struct {
 	Book        *addrbook.Book
 	Connections int // members to stay connected to
 	Log         *slog.Logger
+	// Rush reports whether many hosts are joining at present.
+	Rush func() bool
 	// MayProbe reports whether bootstrap addresses without a peer ID are dialled at present.
 	MayProbe func() bool
 	// Unreachable is called once when a peer has failed to answer for a while. Its ID is empty if only the address is known.
@@ -105,6 +107,7 @@ func (d *Dialer) Wake() { d.wake.Notify() }
 // Run dials the peers that should be connected and are not, until ctx ends.
 func (d *Dialer) Run(ctx context.Context) {
 	p := newPlan(d.o.Connections, d.o.Gate.RefusingSince)
+	d.pace.note(idleTakes, time.Now())
 	results := make(chan result)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -132,6 +135,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
 		}
 		p.gap, p.slow = d.pace.gap(time.Now())
+		p.rush = d.o.Rush()
 		var due []attempt
 		due, next = p.begin(bootstrap, d.connected(), time.Now())
 		for _, a := range due {
@@ -154,7 +158,8 @@ func (d *Dialer) list(p *plan) {
 	own, _ := d.o.Book.Get(d.o.Host.ID())
 	for id, r := range d.o.Book.All() {
 		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {
-			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0, younger: r.After(own)})
+			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0,
+				younger: r.Time().After(own.Time())})
 		}
 	}
 	p.setMembers(members)

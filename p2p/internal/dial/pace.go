@@ -6,13 +6,23 @@ import (
 )
 
 const (
-	paceFor  = 15 * time.Second // after the last connection; while none comes about, as in a cut, attempts cost the others nothing
-	maxGap   = 5 * time.Second
-	slowFrom = time.Second // for a connection by TCP: then QUIC would soon join each attempt, and double its cost
+	pacedAbove = 24               // members
+	paceFor    = 15 * time.Second // after the last connection; while none comes about, as in a cut, attempts cost the others nothing
+	maxGap     = 10 * time.Second
+	slowFrom   = time.Second           // for a connection by TCP: then QUIC would soon join each attempt, and double its cost
+	idleTakes  = 20 * time.Millisecond // at most, for a connection between idle hosts
+	gapFactor  = 20                    // times what it takes beyond that
+
+	// With so many connections a host gets every write. It makes further ones with fewer attempts at once, and in a rush hardly any:
+	// while many hosts join, their first connections matter more.
+	few           = 3
+	atOnceAtFirst = 4
+	atOnce        = 2
+	rushGap       = 12 * time.Second // below paceFor
 )
 
 // pace spaces the attempts of a large network by how long connections take at present. When many hosts start together, handshakes would
-// otherwise wait for each other until they time out, and be made again. On an idle local network the gap is a few milliseconds.
+// otherwise wait for each other until they time out, and be made again. Between idle hosts there is hardly a gap.
 //
 // The zero value is ready, and safe for concurrent use.
 type pace struct {
@@ -21,7 +31,7 @@ type pace struct {
 	at   time.Time     // of the last connection
 }
 
-// note takes the time that a new connection by TCP took.
+// note takes the time that a new connection took, without the round trips of its line.
 func (p *pace) note(took time.Duration, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -32,14 +42,32 @@ func (p *pace) note(took time.Duration, now time.Time) {
 	p.at = now
 }
 
-// gap returns the least time between the starts of two attempts, and whether connections are slow. It grows with the square of their time,
-// so that slower handshakes mean fewer of them at once.
+// gap returns the least time between the starts of two attempts, and whether connections are slow.
 func (p *pace) gap(now time.Time) (gap time.Duration, slow bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now.Sub(p.at) >= paceFor {
 		return 0, false
 	}
-	share := 0.5 + 4*p.took.Seconds()
-	return min(time.Duration(share*float64(p.took)), maxGap), p.took >= slowFrom
+	return min(time.Millisecond+gapFactor*max(0, p.took-idleTakes), maxGap), p.took >= slowFrom
+}
+
+// untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.
+func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
+	gap, places := p.gap, atOnceAtFirst
+	if connected >= few {
+		places = atOnce
+		if p.rush {
+			gap = rushGap
+		}
+	}
+	for _, st := range p.states {
+		if !st.began.IsZero() && !st.stalled(now) && !st.seemsOff(now) {
+			places--
+		}
+	}
+	if places <= 0 {
+		return lookEvery // or until one ends
+	}
+	return gap - now.Sub(p.lastPaced)
 }

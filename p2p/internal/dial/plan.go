@@ -59,6 +59,7 @@ type plan struct {
 
 	gap       time.Duration // see pace.gap
 	slow      bool
+	rush      bool      // see Options.Rush
 	lastPaced time.Time // when the last attempt began that had waited in the queue
 }
 
@@ -131,7 +132,7 @@ func (p *plan) setMembers(all []member) {
 func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
 	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
 	next = lookEvery
-	paced := p.gap > 0 && len(p.members) > enough && len(connected) > 0
+	paced := p.rush || p.gap > 0 && len(p.members) > pacedAbove
 	running, fresh := 0, 0
 	var queue []attempt
 	for _, st := range p.states {
@@ -159,11 +160,13 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	free := max(0, min(maxFresh-fresh, maxAttempts-running))
 	if paced && len(queue) > 0 && free > 0 {
 		free = 0
-		if now.Sub(p.lastPaced) >= p.gap {
+		wait := p.untilNextAttempt(len(connected), now)
+		if wait <= 0 {
 			free = 1
 			p.lastPaced = now
+			wait = p.gap
 		}
-		next = min(next, p.gap-now.Sub(p.lastPaced))
+		next = min(next, wait)
 	}
 	due = append(due, queue[:min(len(queue), free)]...)
 	for i, a := range due {

@@ -39,25 +39,43 @@ type kernelSocket interface {
 
 var _ kernelSocket = (*net.TCPConn)(nil)
 
-// Delivered reports whether the other end's kernel has acknowledged all that was sent on a connection. It can tell that only for TCP.
-func Delivered(c network.Conn) (all bool) {
+// tcpInfo returns what the kernel knows of a connection, or nil if it is none by TCP, or closed.
+func tcpInfo(c network.Conn) (info *unix.TCPInfo) {
 	var overTCP *countingConn
 	if !c.As(&overTCP) {
-		return false
+		return nil
 	}
 	socket, ok := overTCP.Conn.(kernelSocket)
 	if !ok {
-		return false
+		return nil
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return false
+		return nil
 	}
 	_ = raw.Control(func(fd uintptr) { // it fails only for a closed socket
-		queued, err := unix.IoctlGetInt(int(fd), unix.TIOCOUTQ)
-		all = err == nil && queued == 0
+		if got, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = got
+		}
 	})
-	return all
+	return info
+}
+
+// Delivered reports whether the other end's kernel has acknowledged all that was sent on a connection. It can tell that only for TCP.
+func Delivered(c network.Conn) bool {
+	info := tcpInfo(c)
+	return info != nil && info.Unacked == 0 && info.Notsent_bytes == 0
+}
+
+// Waited returns how much of the time that a new connection took is not explained by the round trips of its line: the two hosts were
+// busy for so long. It can tell that only for TCP.
+func Waited(c network.Conn, took time.Duration) (waited time.Duration, known bool) {
+	const trips = 6 // for TCP, the choice of Noise, Noise and identify
+	info := tcpInfo(c)
+	if info == nil {
+		return 0, false
+	}
+	return max(0, took-trips*time.Duration(info.Min_rtt)*time.Microsecond), true
 }
 
 // The count of a TCP connection is taken below its security, and handed up through the security and the muxer to As.

@@ -1,0 +1,60 @@
+package p2p
+
+import (
+	"sync"
+	"time"
+
+	"syncagent/p2p/internal/addrbook"
+)
+
+const (
+	rushAbove    = 10 // members
+	rushHosts    = 8  // that have signed their addresses within rushWindow
+	rushWindow   = time.Minute
+	rushLull     = 150 * time.Millisecond // for each member: so long without a new one ends it
+	rushLullMost = 8 * time.Second
+)
+
+// rush tells whether many hosts are joining at present. They all need the bootstrap hosts, and the digests of any two hosts differ
+// all the time. So what can wait does: further connections, hints, syncs that only a hint asks for, and the spreading of addresses.
+//
+// It is safe for concurrent use. Its lock is taken before that of the book.
+type rush struct {
+	replica Replica
+	book    *addrbook.Book
+
+	mu      sync.Mutex
+	members int
+	grown   time.Time // when that last rose
+	records int       // in the book, when many was computed
+	many    bool
+}
+
+// noteMembers is called when the members may have changed.
+func (r *rush) noteMembers() {
+	members := len(r.replica.Rights().Members())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if members > r.members {
+		r.grown = time.Now()
+		r.records = 0
+	}
+	r.members = members
+}
+
+// lasts reports whether there is a rush. A nil rush never lasts.
+func (r *rush) lasts() bool {
+	if r == nil {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.members <= rushAbove || time.Since(r.grown) >= min(time.Duration(r.members)*rushLull, rushLullMost) {
+		return false
+	}
+	if records := r.book.Len(); records != r.records {
+		r.records = records
+		r.many = r.book.SignedWithin(rushWindow) >= rushHosts
+	}
+	return r.many
+}
