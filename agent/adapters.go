@@ -29,6 +29,7 @@ import (
 type ownNetwork struct{ *p2p.Node }
 
 var (
+	_ fleet.Crowd       = ownNetwork{}
 	_ fleet.Echoer      = ownNetwork{}
 	_ fleet.AddressBook = ownNetwork{}
 )

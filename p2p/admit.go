@@ -62,6 +62,7 @@ type admission struct {
 	handshaker *handshaker
 	gate       *gater
 	sessions   *sessionTable
+	rush       *rush
 	dialer     *dial.Dialer
 	book       *addrbook.Book
 	replica    Replica

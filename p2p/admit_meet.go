@@ -28,7 +28,6 @@ const (
 	meetFirst  = time.Second     // the time between two looks at an address doubles from this
 	meetSilent = 4 * time.Second // up to this while nobody answers there, so that parts merge soon after a cut
 	meetSeldom = time.Minute     // and otherwise up to this
-	openPoll   = 10 * time.Millisecond
 )
 
 // Join shows the invitation of this host at the bootstrap addresses, until it is a member, all were asked, or ctx ends. It reports
@@ -151,7 +150,8 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
-	aboutTo := m.delay < meetSilent && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
+	early := m.delay < meetSilent || ad.rush.lasts()
+	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())
 		return

@@ -79,7 +79,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
 		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
 	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,
-		book: book, replica: replica, alarm: o.Alarm, log: log}
+		rush: n.rush, book: book, replica: replica, alarm: o.Alarm, log: log}
 	n.founder = &founder{self: me.public, stages: n.stages, admission: n.admission, gate: n.gate, sessions: sessions,
 		handshaker: n.handshaker, waiting: waiting, dialer: n.dialer, net: n.host.Network(), log: log, wake: pause.NewSignal()}
 

@@ -199,3 +199,18 @@ func TestTransfersLeaveRoomForQuestions(t *testing.T) {
 		}
 	})
 }
+
+func TestUndialledMembersAreFound(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, rushAbove+2)
+		hs := []*agent{start(t, "hub", newFake(keys[0], policy), Options{})}
+		for i, k := range keys[2:] { // one member is off
+			hs = append(hs, start(t, fmt.Sprint("n", i), newFake(k, policy), Options{Connections: 1, Bootstrap: hs[0].node.Addrs()}))
+		}
+		time.Sleep(syncEvery)
+		h := slices.MinFunc(hs, func(a, b *agent) int { return connectedPeers(a) - connectedPeers(b) })
+		if found := len(h.node.Undialled(t.Context())); found == 0 || found+connectedPeers(h) != len(hs)-1 {
+			t.Errorf("%d connected and %d found of %d", connectedPeers(h), found, len(hs)-1)
+		}
+	})
+}

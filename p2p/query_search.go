@@ -49,6 +49,30 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 	return s, nil
 }
 
+// Undialled returns the members that are connected to others, and not to this host only because it has not dialled them: the network is
+// large, or many have just joined. It may block for a search.
+func (n *Node) Undialled(ctx context.Context) (members []record.PublicKey) {
+	if !n.life.hasBegun() {
+		return nil
+	}
+	rights := n.replica.Rights()
+	all := rights.Members()
+	if len(all) <= rushAbove {
+		return nil
+	}
+	for _, k := range all {
+		r, known := n.book.Get(k.PeerID())
+		cannotDial := known && len(r.Addrs) == 0 || n.dialer.Failure(k.PeerID()) != ""
+		if k == n.me.public || cannotDial || n.Connected(k) || guestsOf(rights).Stopped(k) {
+			continue
+		}
+		if _, err := n.querier.reach(ctx, k); err == nil {
+			members = append(members, k)
+		}
+	}
+	return members
+}
+
 // searchAll looks for ways to all members that are not connected.
 func (q *querier) searchAll() {
 	if !q.life.enter() {

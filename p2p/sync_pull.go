@@ -23,6 +23,8 @@ const (
 	gapRounds  = 4   // the same for a gap; what is missing then is left to a sync
 	readAhead  = 8   // frames, while the replica stores a large write
 	sameRounds = 3   // syncs in a row that find a difference and no reason for it raise the alarm
+
+	policyPoll = 10 * time.Millisecond
 )
 
 // errDelayed says that a sync brought less than there is.
@@ -107,7 +109,7 @@ func (sy *syncer) endFirstSync(ctx context.Context, s *session, r *synced) error
 	ctx, cancel := context.WithTimeout(ctx, policyWait)
 	defer cancel()
 	for sy.replica.Rights().Serial() < r.note.Serial {
-		if !pause.For(ctx, openPoll) {
+		if !pause.For(ctx, policyPoll) {
 			return errors.New("the peer has a newer policy")
 		}
 	}

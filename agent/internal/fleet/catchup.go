@@ -42,7 +42,7 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 	if rights == nil || !readsBelow(rights, prefix, func(path string) bool { return c.MayRead(rights, path) || c.MayWrite(rights, path) }) {
 		return nil, c.Denied("wait for " + prefix)
 	}
-	hosts, err := q.membersFor(r)
+	hosts, err := q.membersFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -199,7 +199,7 @@ func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []p
 
 // waitUnchanged is Wait for versions that the caller has found in place.
 func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, placed []progress.PathVersion, stage progress.Stage, timeout time.Duration) (*apiv1.WaitResponse, error) {
-	hosts, err := q.membersFor(r)
+	hosts, err := q.membersFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}

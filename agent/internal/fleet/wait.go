@@ -64,8 +64,10 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	othersUnknown := forAll && !q.awaitMembers(ctx, timeout-time.Since(began))
 	spent := time.Since(began)
 	hosts := q.readersOf(placed)
+	var undialled []record.PublicKey
 	if r.Msg.GetConnected() {
-		hosts = q.connected(hosts)
+		undialled = q.undialled(ctx)
+		hosts = q.connected(hosts, undialled...)
 	}
 	if r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 {
 		hosts = q.withoutStopped(hosts)
@@ -98,7 +100,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		q.lastLook(ctx, hosts)
 	}
 	if r.Msg.GetConnected() { // some may have gone meanwhile
-		hosts = q.connected(hosts)
+		hosts = q.connected(hosts, q.stillUndialled(ctx, undialled)...)
 		goal.of = hosts
 	}
 	if othersUnknown && goal.reached() {
@@ -116,7 +118,7 @@ func respond(r *apiv1.WaitResponse, err error) (*connect.Response[apiv1.WaitResp
 }
 
 // membersFor returns the hosts that a request may wait for, whatever they may read: this agent first, the others by name.
-func (q *Querier) membersFor(r *apiv1.WaitRequest) ([]*hostProgress, error) {
+func (q *Querier) membersFor(ctx context.Context, r *apiv1.WaitRequest) ([]*hostProgress, error) {
 	rights := q.values.Store.Policy()
 	hosts := []*hostProgress{{key: q.own.Self, name: q.ownName()}}
 	for _, peer := range q.own.Peers.Peers() {
@@ -130,7 +132,7 @@ func (q *Querier) membersFor(r *apiv1.WaitRequest) ([]*hostProgress, error) {
 	case len(r.GetHosts()) > 0:
 		return choose(hosts, r.GetHosts(), rights)
 	case r.GetConnected():
-		return q.connected(hosts), nil
+		return q.connected(hosts, q.undialled(ctx)...), nil
 	}
 	return q.withoutStopped(hosts), nil
 }
@@ -245,12 +247,36 @@ func timeoutOf(given *durationpb.Duration, standard time.Duration) (time.Duratio
 	return 0, kv.BadRequest("want a timeout of at most %s", maxWait)
 }
 
-// connected leaves out the hosts that are off, or that a network keeps away.
-func (q *Querier) connected(hosts []*hostProgress) []*hostProgress {
+// connected leaves out the hosts that are off, or that a network keeps away. Some count as connected anyway.
+func (q *Querier) connected(hosts []*hostProgress, anyway ...record.PublicKey) []*hostProgress {
 	peers := q.own.Peers.Peers()
 	return slices.DeleteFunc(hosts, func(h *hostProgress) bool {
-		return h.key != q.own.Self && !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return p.GetConnected() && p.GetPeerId() == h.key.String() })
+		if h.key == q.own.Self || slices.Contains(anyway, h.key) {
+			return false
+		}
+		return !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return p.GetConnected() && p.GetPeerId() == h.key.String() })
 	})
+}
+
+// Crowd is a Peers that may not have dialled all members that it could.
+type Crowd interface {
+	Undialled(context.Context) []record.PublicKey
+}
+
+// undialled returns the members that a wait for connected hosts covers although this host has not dialled them.
+func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
+	if crowd, ok := q.own.Peers.(Crowd); ok {
+		return crowd.Undialled(ctx)
+	}
+	return nil
+}
+
+// stillUndialled returns those of them that have not gone since.
+func (q *Querier) stillUndialled(ctx context.Context, before []record.PublicKey) []record.PublicKey {
+	if len(before) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(q.undialled(ctx), func(k record.PublicKey) bool { return !slices.Contains(before, k) })
 }
 
 // withoutStopped leaves out the invited hosts that have said that they stop and are not connected. Most never come back.

@@ -13,7 +13,7 @@ const (
 	idleTakes  = 20 * time.Millisecond // at most, for a connection between idle hosts
 	gapFactor  = 20                    // times what it takes beyond that
 
-	// With so many connections a host gets every write. It makes further ones with fewer attempts at once, and in a rush hardly any:
+	// With so many connections a host gets every write. It makes further ones with fewer attempts at once. In a rush it makes hardly any:
 	// while many hosts join, their first connections matter more.
 	few           = 3
 	atOnceAtFirst = 4
@@ -57,9 +57,9 @@ func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
 	gap, places := p.gap, atOnceAtFirst
 	if connected >= few {
 		places = atOnce
-		if p.rush {
-			gap = rushGap
-		}
+	}
+	if p.rush && connected > 0 {
+		gap = rushGap
 	}
 	for _, st := range p.states {
 		if !st.began.IsZero() && !st.stalled(now) && !st.seemsOff(now) {

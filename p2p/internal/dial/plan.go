@@ -150,6 +150,7 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		case !a.state.began.IsZero():
 		case wait > 0:
 			next = min(next, wait)
+		case p.rush && a.Addr != nil && len(connected) > 0 && a.state.fails == 0: // the bootstrap hosts have enough to do
 		case paced && (a.needed || a.Addr != nil), a.urgent && (!paced || a.state.seemsOff(now)):
 			due = append(due, a)
 		default:

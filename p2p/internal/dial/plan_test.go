@@ -219,3 +219,19 @@ func TestSlowHandshakesMeanFewerAttempts(t *testing.T) {
 		t.Errorf("%d connections after the busy time", len(w.connected))
 	}
 }
+
+func TestFurtherConnectionsWaitForTheEndOfARush(t *testing.T) {
+	w := newWorld(connections)
+	w.revive(w.members)
+	w.connected[w.members[0].id] = true
+	w.plan.rush = true
+	w.run(rushGap - time.Second)
+	if w.attempts != 1 {
+		t.Errorf("%d attempts in a rush", w.attempts)
+	}
+	w.plan.rush = false
+	w.run(time.Second)
+	if len(w.connected) != connections {
+		t.Errorf("%d connections after it", len(w.connected))
+	}
+}
