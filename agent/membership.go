@@ -59,6 +59,7 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+	case r.store.Policy() != nil: // a member may have sent a newer one meanwhile
 	case err != nil:
 		alarms.Raise(alarmcode.BadPolicy, "", fmt.Sprintf("%s: %v", from, err))
 	}

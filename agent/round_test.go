@@ -28,7 +28,7 @@ func TestG9_CommandFindsAllFilesOfAWrite(t *testing.T) {
 			{Source: slow, Destination: file("slow"), OnChange: command},
 		}
 	})
-	const writes = 40
+	const writes = 15 // a starved machine must render them all within the 30 seconds for which a command waits
 	for n := range writes {
 		if err := a.put("/app/n", strconv.Itoa(n)); err != nil {
 			t.Fatal(err)

@@ -289,8 +289,8 @@ func (ax *addrExchange) isNews(from peer.ID, last addrbook.Record) bool {
 func (ax *addrExchange) saveLoop(ctx context.Context) {
 	for ax.unsaved.Wait(ctx) {
 		ax.saveBook()
-		spare := time.Duration(max(0, ax.book.Len()-neighbours))
-		pause.For(ctx, min(saveRest+spare*saveRestPerRecord, saveRestMost))
+		spare := max(0, ax.book.Len()-neighbours)
+		pause.For(ctx, min(saveRest+time.Duration(spare)*saveRestPerRecord, saveRestMost))
 	}
 }
 

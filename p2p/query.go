@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
@@ -64,8 +65,21 @@ type answerer struct {
 }
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
-// type.
-func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) (answer []byte, err error) {
+// type. A question that fails just after the peer has connected is repeated: it may have gone into a twin that the peer refused.
+func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) ([]byte, error) {
+	answer, err := q.askOnce(ctx, s, proto, question, payload)
+	answered := err == nil || errors.Is(err, errUnknown) || errors.Is(err, codec.ErrRefused) || errors.Is(err, codec.ErrInvalid)
+	young := s.over == nil && time.Since(s.since) < limits.Dead
+	if answered || !young || !pause.For(ctx, twinWait) || !q.sessions.hasMember(s.key) {
+		return answer, err
+	}
+	return q.askOnce(ctx, s, proto, question, payload)
+}
+
+// twinWait is how long the connection that stays may take to come up, after its twin has ended.
+const twinWait = 100 * time.Millisecond
+
+func (q *querier) askOnce(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) (answer []byte, err error) {
 	underWay := q.meter.of(s.id).Questions
 	if proto == protoRelay {
 		underWay = q.meter.of(s.id).Relayed

@@ -33,9 +33,9 @@ func TestGuardCleansUpAfterWorkThatHangs(t *testing.T) {
 			break
 		}
 		all.Go(func() {
-			out.Read(make([]byte, 1))
-			child.Process.Signal(s)
-			child.Wait()
+			_, _ = out.Read(make([]byte, 1)) // the exit code shows any failure
+			_ = child.Process.Signal(s)
+			_ = child.Wait()
 			if _, err := os.Stat(dir); err == nil || child.ProcessState.ExitCode() != 128+int(s) {
 				t.Errorf("%v: %v, the directory is left: %v", s, child.ProcessState, err == nil)
 			}

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"syncagent/internal/bubble"
 )
 
 func TestOnlyTheFirstSmallWritesAreJoined(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := gathering(near)
 		large := strings.Repeat("x", gatherBytes)

@@ -1,0 +1,41 @@
+package p2p
+
+import (
+	"testing"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/p2p/internal/addrbook"
+)
+
+func TestRushTakesManyNewHosts(t *testing.T) {
+	for name, c := range map[string]struct {
+		members, fresh int
+		want           bool
+	}{
+		"small network": {rushAbove, rushAbove, false},
+		"one new host":  {40, 1, false},
+		"many":          {40, rushHosts, true},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			keys, policy := testMembers(t, c.members)
+			r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
+			for i, key := range keys {
+				if i == c.members-c.fresh {
+					time.Sleep(2 * rushWindow)
+				}
+				must(r.book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), nil, nil))
+			}
+			r.noteMembers()
+			if r.lasts() != c.want {
+				t.Errorf("%s: want %t", name, c.want)
+			}
+			time.Sleep(rushLullMost)
+			r.noteMembers()
+			if r.lasts() {
+				t.Errorf("%s: it lasts without a new member", name)
+			}
+		})
+	}
+}
