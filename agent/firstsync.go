@@ -132,7 +132,7 @@ func (r *running) waitWhileNew(ctx context.Context, worthIt func(passed time.Dur
 	}
 }
 
-// joining says to people what this host waits for, until it has synced with another one.
+// joining returns the lines of `status` for a host that has not synced with another one yet.
 func (r *running) joining() []string {
 	if r.firstSync.Pending() {
 		return r.node.Outlook().Lines

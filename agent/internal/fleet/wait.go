@@ -271,7 +271,7 @@ func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
 	return nil
 }
 
-// stillUndialled returns those of them that have not gone since.
+// stillUndialled returns the members in before that can still be reached through others.
 func (q *Querier) stillUndialled(ctx context.Context, before []record.PublicKey) []record.PublicKey {
 	if len(before) == 0 {
 		return nil
