@@ -1,0 +1,73 @@
+package aclcmd
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"filippo.io/edwards25519"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/configs/usertext"
+)
+
+var comment = regexp.MustCompile(`(?m)#.*$`)
+
+// identityLines reads the lines of hosts to admit: the arguments, or the text of @FILE or standard input. Each line may be
+// several arguments.
+func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err error) {
+	const hint = "LINE is what `syncagent join` printed: identity NAME PEERID"
+	text, seen, err := env.TextOf("list", strings.Join(words, " "), acl.MaxText)
+	if err != nil {
+		return nil, err
+	}
+	if !seen && !strings.Contains(text, "12D3KooW") { // it may be the wrong file, which is not for the terminal
+		text = ""
+	}
+	words = strings.Fields(unquoted(comment.ReplaceAllString(text, "")))
+	lines := strings.Split(" "+strings.Join(words, " "), " identity ")
+	for _, line := range lines[1:] { // what is before the first may be the command, if that was copied, too
+		id, err := acl.ParseIdentity("identity " + line)
+		if err != nil {
+			return nil, cli.Usagef("%v", err).WithHint(hint)
+		}
+		hosts = append(hosts, id)
+	}
+	if len(hosts) == 0 {
+		return nil, cli.Usagef("no line to admit").WithHint(hint)
+	}
+	return hosts, nil
+}
+
+// checkKeys refuses keys that were mistyped, as far as anybody can tell: a host may wait with the right one, and half of all numbers of
+// that length are no keys.
+func checkKeys(ctx context.Context, env *cli.Env, hosts []acl.Identity) error {
+	var waiting []string
+	r, _ := cli.Ask(ctx, env, env.Agent().Fleet.Waiting, &apiv1.WaitingRequest{}) // without an answer the second check remains
+	for _, h := range r.GetHosts() {
+		waiting = append(waiting, h.GetPeerId())
+	}
+	for _, id := range hosts {
+		_, err := new(edwards25519.Point).SetBytes(id.Key[:])
+		near := usertext.Closest(id.Key.String(), waiting, "")
+		switch {
+		case near != "" && near != id.Key.String():
+			return cli.Usagef("the key of %s has a wrong letter: %s", id.Alias, id.Key).WithHint("did you mean %s, which waits for admission?", near)
+		case err != nil:
+			return cli.Usagef("the key of %s has a wrong letter: %s", id.Alias, id.Key).WithHint("copy the line that `syncagent join` printed on the host")
+		}
+	}
+	return nil
+}
+
+// unquoted returns a text without quotation marks. They come along when a line is copied from a message or a web page.
+func unquoted(text string) string {
+	return strings.Map(func(r rune) rune {
+		if _, odd := usertext.Typeset(string(r)); r != '\u00a0' && odd || strings.ContainsRune("\"'`", r) {
+			return -1
+		}
+		return r
+	}, text)
+}
