@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// This file finds the host that a user's word means. The full name of an invited host is its plain name and the end of a key: its own,
-// or that of the host which it has replaced.
+// This file finds the host that a user's word means. The full name of an invited host is its plain name and the end of its key.
+// A host that replaces another one takes over that full name.
 
 // ErrAmbiguous is wrapped when a word fits several hosts. The message lists them.
 var ErrAmbiguous = errors.New("use the full name or the key of one of them")

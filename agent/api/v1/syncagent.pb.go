@@ -3328,7 +3328,7 @@ type StatusResponse struct {
 	NotSynced bool `protobuf:"varint,40,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
 	// For people: what a new agent waits for, or that a founder has met nobody. Empty after the first sync with another host.
 	Joining []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
-	// What needs attention although nothing is wrong with this host, such as an invitation that ends. These have no since.
+	// Reminders that are no fault of this host, such as an invitation that ends soon. Their field `since` is not set.
 	Notices       []*Alarm `protobuf:"bytes,42,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

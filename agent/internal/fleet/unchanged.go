@@ -162,7 +162,7 @@ func (q *Querier) lackedBy(ctx context.Context, host record.PublicKey, placed []
 	return lacked
 }
 
-// lag is what the hosts of a request lack.
+// lag lists the awaited hosts that do not have all versions yet.
 type lag struct {
 	hosts   []*hostProgress // each with the versions that it lacks
 	inDoubt []string        // see WaitResponse
