@@ -64,7 +64,7 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 
 // whoIsAt is FindPeer, which it saves at the first attempt if a member has this address in its record.
 func (d *Dialer) whoIsAt(ctx context.Context, t peeraddr.Target) (peer.ID, ma.Multiaddr, error) {
-	if t.Found == "" && len(d.o.Host.Network().Peers()) > 0 {
+	if t.Found == "" && (len(d.o.Host.Network().Peers()) > 0 || d.o.Book.Len() > pacedAbove) {
 		for id, r := range d.o.Book.All() {
 			if id != d.o.Host.ID() && d.o.Gate.IsMember(id) && !d.isConnected(id) && slices.ContainsFunc(r.Addrs, t.Addr.Equal) {
 				return id, t.Addr, nil

@@ -1,11 +1,11 @@
 // Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
-// full jitter. plan.go decides whom to dial and when, pace.go how fast, outage.go by which transports, and attempt.go makes one attempt,
-// with knock.go if the peer seems to be off.
+// full jitter. plan.go decides whom to dial and when, pace.go and lanes.go how fast, outage.go by which transports, and attempt.go makes
+// one attempt, with knock.go if the peer seems to be off.
 //
 // The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
 //
 // In a large network a host prefers a random 64 members, and fills the places of those that do not answer with others, first the
-// ones that were connected last. It keeps trying the preferred ones, after pauses of up to three seconds. It also dials one
+// ones that were connected last. It keeps trying the preferred ones. It also dials one
 // retired host every ten seconds, so two sites that have retired each other can rejoin.
 //
 // TCP is dialled first, and QUIC where TCP or large packets do not pass. A host that accepts a connection may be busy: it has 15
@@ -39,6 +39,7 @@ const (
 	lookEvery   = time.Second      // at the connections
 	listEvery   = 10 * time.Second // the members, also without Wake
 	maxFailures = 4096             // peers whose last error is kept
+	sameOutage  = time.Minute      // between the first failures of two peers
 )
 
 // Gate says whom the host may dial.
@@ -81,10 +82,16 @@ type Dialer struct {
 
 	mu       sync.Mutex
 	needed   map[peer.ID]int           // peers that callers wait for, and how many do
-	failures map[peer.ID]string        // why peers could not be reached
+	failures map[peer.ID]failure       // why peers could not be reached
 	leftQUIC map[peer.ID]*rate.Limiter // see mayLeaveQUIC
 	own      map[string]bool           // bootstrap addresses that led to this host alone at the last attempt
 	outcomes map[string]string         // by bootstrap address: why nobody answered the last attempt, or "" if a host did
+}
+
+// failure is why a peer could not be reached at the last attempt, and when the first such attempt ended.
+type failure struct {
+	cause string
+	since time.Time
 }
 
 // New returns a Dialer that does not run yet.
@@ -96,7 +103,7 @@ func New(o Options) (*Dialer, error) {
 	return &Dialer{
 		Lookup: net.DefaultResolver.LookupIP,
 		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
-		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]*rate.Limiter{}, own: map[string]bool{},
+		needed: map[peer.ID]int{}, failures: map[peer.ID]failure{}, leftQUIC: map[peer.ID]*rate.Limiter{}, own: map[string]bool{},
 		outcomes: map[string]string{},
 	}, nil
 }
@@ -119,6 +126,9 @@ func (d *Dialer) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case r := <-results:
+			if r.err == nil && p.isPartial() {
+				d.forgetOutage(r.id)
+			}
 			d.report(r, p.end(r, time.Now()))
 		case <-d.wake:
 			d.list(p)
@@ -134,7 +144,7 @@ func (d *Dialer) Run(ctx context.Context) {
 		if len(bootstrap) > 0 && !d.o.MayProbe() {
 			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
 		}
-		p.gap, p.slow = d.pace.gap(time.Now())
+		p.load = d.pace.load(time.Now())
 		p.rush = d.o.Rush()
 		var due []attempt
 		due, next = p.begin(bootstrap, d.connected(), time.Now())
@@ -204,11 +214,21 @@ func (d *Dialer) report(r result, isNews bool) {
 	if r.self && r.err == nil {
 		d.own[r.of.Text] = true
 	}
-	if id == "" || reached || len(d.failures) >= maxFailures && d.failures[id] == "" {
+	if id == "" || reached || len(d.failures) >= maxFailures && d.failures[id].cause == "" {
 		delete(d.failures, id)
 		return
 	}
-	d.failures[id] = cmp.Or(nethost.Cause(r.err), "no answer in time")
+	d.failures[id] = failure{cause: cmp.Or(nethost.Cause(r.err), "no answer in time"), since: cmp.Or(d.failures[id].since, time.Now())}
+}
+
+// forgetOutage forgets the failures that began with or after that of a peer which has just answered. A cut may have ended, and it may
+// be long before the others are dialled again.
+func (d *Dialer) forgetOutage(id peer.ID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if ended, ok := d.failures[id]; ok {
+		maps.DeleteFunc(d.failures, func(_ peer.ID, f failure) bool { return ended.since.Sub(f.since) < sameOutage })
+	}
 }
 
 // BootstrapIsSelf reports whether all bootstrap addresses have turned out to lead to this host and no other.
@@ -254,15 +274,17 @@ func (d *Dialer) ConnectedAt(place string) peer.ID {
 func (d *Dialer) Failure(id peer.ID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.failures[id]
+	return d.failures[id].cause
 }
 
 // Need has a member dialled until release is called, even if there are too many members to dial them all.
 func (d *Dialer) Need(id peer.ID) (release func()) {
 	d.mu.Lock()
 	d.needed[id]++
+	if d.needed[id] == 1 {
+		d.Wake()
+	}
 	d.mu.Unlock()
-	d.Wake()
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -12,6 +12,8 @@ const (
 	slowFrom   = time.Second           // for a connection by TCP: then QUIC would soon join each attempt, and double its cost
 	idleTakes  = 20 * time.Millisecond // at most, for a connection between idle hosts
 	gapFactor  = 20                    // times what it takes beyond that
+	busyFrom   = 150 * time.Millisecond
+	busyFor    = 5 * time.Minute // see load.wasBusy
 
 	// With so many connections a host gets every write. It makes further ones with fewer attempts at once. In a rush it makes hardly any:
 	// while many hosts join, their first connections matter more.
@@ -29,6 +31,14 @@ type pace struct {
 	mu   sync.Mutex
 	took time.Duration // a moving average
 	at   time.Time     // of the last connection
+	busy time.Time     // when the average was last above busyFrom
+}
+
+// load is what the last connections say about the network.
+type load struct {
+	gap     time.Duration // the least time between two attempts
+	slow    bool
+	wasBusy bool // within busyFor
 }
 
 // note takes the time that a new connection took, without the round trips of its line.
@@ -40,16 +50,20 @@ func (p *pace) note(took time.Duration, now time.Time) {
 	}
 	p.took = took
 	p.at = now
+	if took >= busyFrom {
+		p.busy = now
+	}
 }
 
-// gap returns the least time between the starts of two attempts, and whether connections are slow.
-func (p *pace) gap(now time.Time) (gap time.Duration, slow bool) {
+func (p *pace) load(now time.Time) load {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now.Sub(p.at) >= paceFor {
-		return 0, false
+	l := load{wasBusy: now.Sub(p.busy) < busyFor}
+	if now.Sub(p.at) < paceFor {
+		l.gap = min(time.Millisecond+gapFactor*max(0, p.took-idleTakes), maxGap)
+		l.slow = p.took >= slowFrom
 	}
-	return min(time.Millisecond+gapFactor*max(0, p.took-idleTakes), maxGap), p.took >= slowFrom
+	return l
 }
 
 // untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.

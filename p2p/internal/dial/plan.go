@@ -57,8 +57,8 @@ type plan struct {
 	always, spare []member          // the members with an address; always has the preferred and the needed ones
 	states        map[string]*state // by bootstrap text or peer ID
 
-	gap       time.Duration // see pace.gap
-	slow      bool
+	load
+	lanes     lanes
 	rush      bool      // see Options.Rush
 	lastPaced time.Time // when the last attempt began that had waited in the queue
 }
@@ -87,8 +87,9 @@ type attempt struct {
 	peeraddr.Target
 	addrs  []ma.Multiaddr
 	ways   ways
-	blinds int // blind dials of this outage
-	spare  bool
+	blinds int  // blind dials of this outage
+	quiet  bool // its failure is no news
+	wasMet bool
 	urgent bool
 	needed bool
 	state  *state // only the plan uses it
@@ -132,9 +133,46 @@ func (p *plan) setMembers(all []member) {
 func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
 	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
 	next = lookEvery
-	paced := p.rush || p.gap > 0 && len(p.members) > pacedAbove
-	running, fresh := 0, 0
+	inLanes := p.usesLanes(len(connected))
+	paced := inLanes || p.rush || p.gap > 0 && len(p.members) > pacedAbove
 	var queue []attempt
+	p.wanted(bootstrap, connected, now, func(a attempt, rest time.Duration) {
+		wait := a.state.due(p.refusingSince(a.Peer()), rest).Sub(now)
+		switch {
+		case !a.state.began.IsZero():
+		case wait > 0:
+			next = min(next, wait)
+		case p.rush && a.Addr != nil && len(connected) > 0 && a.state.fails == 0: // the bootstrap hosts have enough to do
+		case paced && (a.needed || a.Addr != nil):
+			due = append(due, a)
+		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)):
+			due = append(due, a)
+		default:
+			queue = append(queue, a)
+		}
+	})
+	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.next.Compare(b.state.next) })
+	var wait time.Duration
+	if inLanes {
+		queue, wait = p.lanes.admit(queue, p.laneGap(len(connected)), now)
+	} else {
+		queue, wait = p.admit(queue, paced, len(connected), now)
+	}
+	due = append(due, queue...)
+	for i, a := range due {
+		a.state.began = now
+		due[i].ways = a.state.choose(now)
+		if paced && p.slow && a.state.fails == 0 {
+			due[i].ways = onlyTCP
+		}
+		due[i].blinds = a.state.blinds
+	}
+	return due, min(next, wait)
+}
+
+// admit is lanes.admit for a small network, and for a host that lacks connections.
+func (p *plan) admit(queue []attempt, paced bool, connected int, now time.Time) (due []attempt, next time.Duration) {
+	running, fresh := 0, 0
 	for _, st := range p.states {
 		if st.began.IsZero() {
 			continue
@@ -144,41 +182,15 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 			fresh++
 		}
 	}
-	p.wanted(bootstrap, connected, now, func(a attempt, rest time.Duration) {
-		wait := a.state.due(p.refusingSince(a.Peer()), rest).Sub(now)
-		switch {
-		case !a.state.began.IsZero():
-		case wait > 0:
-			next = min(next, wait)
-		case p.rush && a.Addr != nil && len(connected) > 0 && a.state.fails == 0: // the bootstrap hosts have enough to do
-		case paced && (a.needed || a.Addr != nil), a.urgent && (!paced || a.state.seemsOff(now)):
-			due = append(due, a)
-		default:
-			queue = append(queue, a)
-		}
-	})
-	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.next.Compare(b.state.next) })
-	free := max(0, min(maxFresh-fresh, maxAttempts-running))
-	if paced && len(queue) > 0 && free > 0 {
-		free = 0
-		wait := p.untilNextAttempt(len(connected), now)
-		if wait <= 0 {
-			free = 1
-			p.lastPaced = now
-			wait = p.gap
-		}
-		next = min(next, wait)
+	free := max(0, min(maxFresh-fresh, maxAttempts-running, len(queue)))
+	if !paced || free == 0 {
+		return queue[:free], lookEvery
 	}
-	due = append(due, queue[:min(len(queue), free)]...)
-	for i, a := range due {
-		a.state.began = now
-		due[i].ways = a.state.choose(now)
-		if paced && p.slow && a.state.fails == 0 {
-			due[i].ways = onlyTCP
-		}
-		due[i].blinds = a.state.blinds
+	if wait := p.untilNextAttempt(connected, now); wait > 0 {
+		return nil, wait
 	}
-	return due, next
+	p.lastPaced = now
+	return queue[:1], p.gap
 }
 
 // wanted calls want for each peer that should be connected and is not, with its least time between two attempts.
@@ -189,7 +201,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			continue
 		}
 		a.state = p.state(a.Text, now)
-		if a.state.seemsOff(now) && p.isDialledAsMember(a) {
+		if a.state.seemsOff(now) && !p.usesLanes(len(connected)) && p.isDialledAsMember(a) {
 			a.state.next = now // so that the outage is not forgotten
 			continue
 		}
@@ -223,7 +235,8 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			case spare:
 				rest = min(time.Duration(place)*spareStep, spareMax)
 			}
-			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, spare: spare, urgent: place < maxUrgent, needed: m.needed, state: st}, rest)
+			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, state: st,
+				quiet: spare, wasMet: m.met > 0, urgent: place < maxUrgent, needed: m.needed}, rest)
 			place++
 		}
 	}
@@ -270,6 +283,7 @@ func (p *plan) endOutage(key string) {
 
 // end takes the result of an attempt. It reports whether a peer that the host counts on has now failed for long enough to say so.
 func (p *plan) end(r result, now time.Time) (isNews bool) {
+	p.lanes.end(r, now)
 	st := r.of.state
 	if now.Sub(st.last) > redialReset {
 		st.backoff = redialMin
@@ -293,7 +307,7 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 	st.began, st.last, st.next = time.Time{}, now, now.Add(delay)
 	isNews = st.fails > 0 && !st.reported && now.Sub(st.since) >= newsAfter
 	st.reported = st.reported || isNews
-	return isNews && !r.of.spare
+	return isNews && !r.of.quiet
 }
 
 // redialAfter returns the back-off: full jitter up to a bound that doubles from redialMin to redialMax. It never ends.

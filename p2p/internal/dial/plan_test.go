@@ -97,7 +97,7 @@ func TestLiveMembersReplaceDeadOnes(t *testing.T) {
 		t.Fatalf("%d connections, want %d", len(w.connected), connections)
 	}
 	w.revive(w.members[:1])
-	w.run(2 * silentFor)
+	w.run(connections * silentFor) // each in turn
 	if !w.connected[w.members[0].id] {
 		t.Error("a preferred member is not dialled while there are enough connections: two sites would stay apart")
 	}
@@ -135,7 +135,7 @@ func TestEveryMemberIsTriedInTheEnd(t *testing.T) {
 func TestNeededMemberIsDialled(t *testing.T) {
 	w := newWorld(300)
 	w.revive(w.members)
-	w.run(time.Second)
+	w.run(connections * step)
 	w.members[299].needed = true
 	w.run(time.Second)
 	if !w.connected[w.members[299].id] || len(w.connected) != connections+1 {
@@ -208,13 +208,13 @@ func TestSlowHandshakesMeanFewerAttempts(t *testing.T) {
 	w.members[connections-1].needed = true
 	var p pace
 	p.note(time.Second/2, w.now)
-	w.plan.gap, w.plan.slow = p.gap(w.now)
+	w.plan.load = p.load(w.now)
 	w.run(10 * time.Second)
 	if w.attempts > 10 || !w.connected[w.members[connections-1].id] {
 		t.Errorf("%d attempts; the needed member is connected: %t", w.attempts, w.connected[w.members[connections-1].id])
 	}
-	w.plan.gap, w.plan.slow = p.gap(w.now.Add(paceFor))
-	w.run(time.Second)
+	w.plan.load = p.load(w.now.Add(paceFor))
+	w.run(connections * step)
 	if len(w.connected) != connections {
 		t.Errorf("%d connections after the busy time", len(w.connected))
 	}
@@ -230,7 +230,7 @@ func TestFurtherConnectionsWaitForTheEndOfARush(t *testing.T) {
 		t.Errorf("%d attempts in a rush", w.attempts)
 	}
 	w.plan.rush = false
-	w.run(time.Second)
+	w.run(connections * step)
 	if len(w.connected) != connections {
 		t.Errorf("%d connections after it", len(w.connected))
 	}
