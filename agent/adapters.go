@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,8 +35,22 @@ var (
 	_ fleet.AddressBook = ownNetwork{}
 )
 
-func (n ownNetwork) Peers() []*apiv1.Peer {
-	list := n.Node.Peers()
+func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) }
+
+func (n ownNetwork) connected() []*apiv1.Peer { return peerMessages(n.ConnectedPeers()) }
+
+// forReplication returns the peers for alarm.Replication. That needs the whole list only for the message of an alarm.
+func (n ownNetwork) forReplication() []p2p.PeerStatus {
+	connected := n.ConnectedPeers()
+	isEqual := func(p p2p.PeerStatus) bool { return p.Member && p.Equal }
+	isAhead := func(p p2p.PeerStatus) bool { return p.Lag > 0 }
+	if slices.ContainsFunc(connected, isEqual) && !slices.ContainsFunc(connected, isAhead) {
+		return connected
+	}
+	return n.Node.Peers()
+}
+
+func peerMessages(list []p2p.PeerStatus) []*apiv1.Peer {
 	peers := make([]*apiv1.Peer, len(list))
 	for i, p := range list {
 		peers[i] = &apiv1.Peer{

@@ -197,9 +197,9 @@ func (r *running) open() error {
 		return err
 	}
 	r.clock = alarm.Clock{
-		Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites, RefuserSkew: r.node.RefuserSkew,
+		Peers: ownNetwork{r.node}.connected, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites, RefuserSkew: r.node.RefuserSkew,
 	}
-	r.syncs = alarm.Replication{Peers: r.node.Peers, Unmet: r.unmet, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
+	r.syncs = alarm.Replication{Peers: ownNetwork{r.node}.forReplication, Unmet: r.unmet, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),

@@ -38,35 +38,60 @@ func (n *Node) Peers() []PeerStatus {
 	if !n.life.hasBegun() {
 		return nil
 	}
-	sessions := map[record.PublicKey]*session{}
-	for _, s := range n.sessions.all() {
-		sessions[s.key] = s
-	}
 	rights := n.replica.Rights()
+	out := n.ConnectedPeers()
+	listed := map[record.PublicKey]bool{n.me.public: true}
+	for i, p := range out {
+		listed[p.Peer] = true
+		if conns := n.host.Network().ConnsToPeer(p.Peer.PeerID()); len(conns) > 0 {
+			out[i].Addr = conns[0].RemoteMultiaddr().String()
+		}
+	}
+	for _, k := range rights.Members() {
+		if !listed[k] {
+			out = append(out, n.statusOfAbsent(k, rights))
+		}
+	}
+	for i := range out {
+		r, _ := n.book.Get(out[i].Peer.PeerID())
+		out[i].FollowsHandovers = r.FollowsHandovers
+		if n.policies.confirmsRemoval(out[i].Peer, rights.Serial()) {
+			out[i].Serial = rights.Serial()
+		}
+	}
+	slices.SortFunc(out, func(a, b PeerStatus) int {
+		return cmp.Or(cmp.Compare(a.Alias, b.Alias), record.CompareKeys(a.Peer, b.Peer))
+	})
+	return out
+}
+
+// statusOfAbsent describes a member that is not connected.
+func (n *Node) statusOfAbsent(k record.PublicKey, rights record.Rights) PeerStatus {
+	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID())}
+	if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
+		p.Addr = r.Addrs[0].String()
+	}
+	if s, _ := n.routes.lookUp(k); s != nil { // it was asked something over others
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.hello != nil {
+			p.Name, p.Version = s.hello.Name, s.hello.Version
+		}
+	}
+	return p
+}
+
+// ConnectedPeers is the cheap part of Peers, for callers that look every few seconds. It returns the connected peers in no order,
+// without Addr and FollowsHandovers.
+func (n *Node) ConnectedPeers() []PeerStatus {
+	if !n.life.hasBegun() {
+		return nil
+	}
+	sessions, rights := n.sessions.all(), n.replica.Rights()
 	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() chainEnds { return endsOf(n.replica.Vector(n.me.public)) })
 	out := make([]PeerStatus, 0, len(sessions))
-	for _, k := range rights.Members() {
-		if k == n.me.public || sessions[k] != nil {
-			continue
-		}
-		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID())}
-		if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
-			p.Addr = r.Addrs[0].String()
-		}
-		if s, _ := n.routes.lookUp(k); s != nil { // it was asked something over others
-			s.mu.Lock()
-			if s.hello != nil {
-				p.Name, p.Version = s.hello.Name, s.hello.Version
-			}
-			s.mu.Unlock()
-		}
-		out = append(out, p)
-	}
-	for k, s := range sessions {
-		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: rights.Member(k), Connected: true, LastArriving: s.line.LastArriving()}
-		if conns := n.host.Network().ConnsToPeer(s.id); len(conns) > 0 {
-			p.Addr = conns[0].RemoteMultiaddr().String()
-		}
+	for _, s := range sessions {
+		p := PeerStatus{Peer: s.key, Alias: rights.Alias(s.key), Member: rights.Member(s.key), Connected: true, LastArriving: s.line.LastArriving()}
 		s.mu.Lock()
 		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest
@@ -82,16 +107,6 @@ func (n *Node) Peers() []PeerStatus {
 		s.mu.Unlock()
 		out = append(out, p)
 	}
-	for i := range out {
-		r, _ := n.book.Get(out[i].Peer.PeerID())
-		out[i].FollowsHandovers = r.FollowsHandovers
-		if n.policies.confirmsRemoval(out[i].Peer, rights.Serial()) {
-			out[i].Serial = rights.Serial()
-		}
-	}
-	slices.SortFunc(out, func(a, b PeerStatus) int {
-		return cmp.Or(cmp.Compare(a.Alias, b.Alias), record.CompareKeys(a.Peer, b.Peer))
-	})
 	return out
 }
 
