@@ -71,6 +71,7 @@ type broadcaster struct {
 	me           identity
 	connections  int // Options.Connections
 	sessions     *sessionTable
+	onDemand     *onDemand
 	open         opener
 	echoesWithin func(context.Context, *session, time.Duration) bool
 	syncer       *syncer // learns of new blocks, and of gaps
@@ -198,6 +199,7 @@ func pack(queue []record.Outgoing, rights record.Rights) [][]byte {
 // has to wait for the other.
 func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 	var sessions []*session
+	var leftOut []record.PublicKey
 	for _, o := range queue {
 		_, private := split(o, rights)
 		if len(private) == 0 {
@@ -205,7 +207,9 @@ func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 		}
 		if sessions == nil {
 			sessions = br.sessions.members()
+			leftOut = br.onDemand.leftOut()
 		}
+		br.onDemand.dialReaders(leftOut, private, rights)
 		frames := map[string][][]byte{} // by the entries that they hold: most members may read the same
 		for _, s := range sessions {
 			early := s.entriesEarly.Load()

@@ -42,6 +42,7 @@ type querier struct {
 	self        record.PublicKey
 	sessions    *sessionTable
 	routes      *routeTable
+	onDemand    *onDemand
 	open        opener
 	dialFailure func(peer.ID) string
 	life        *lifetime
@@ -66,9 +67,17 @@ type answerer struct {
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
 // type. A question that fails just after the peer has connected is repeated: it may have gone into a twin that the peer refused.
+// So is one whose relay has gone since the last search.
 func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) ([]byte, error) {
 	answer, err := q.askOnce(ctx, s, proto, question, payload)
 	answered := err == nil || errors.Is(err, errUnknown) || errors.Is(err, codec.ErrRefused) || errors.Is(err, codec.ErrInvalid)
+	if s.over != nil && errors.As(err, new(deadRouteError)) && ctx.Err() == nil {
+		other, err := q.findRoute(ctx, s.key)
+		if err != nil {
+			return nil, err
+		}
+		return q.askOnce(ctx, other, proto, question, payload)
+	}
 	young := s.over == nil && time.Since(s.since) < limits.Dead
 	if answered || !young || !pause.For(ctx, twinWait) || !q.sessions.hasMember(s.key) {
 		return answer, err

@@ -142,7 +142,7 @@ func (ss *streams) openRelayed(ctx, opening context.Context, s *session) (stream
 	if err != nil {
 		over.Leave()
 		ss.routes.forget(s)
-		return nil, err
+		return nil, deadRouteError{err}
 	}
 	once := sync.OnceFunc(over.Leave)
 	end := func(err error) { done(err); once() }
@@ -156,8 +156,13 @@ func (ss *streams) openRelayed(ctx, opening context.Context, s *session) (stream
 	}
 	end(err)
 	ss.routes.forget(s)
-	return nil, err
+	return nil, deadRouteError{err}
 }
+
+// deadRouteError says why a relay no longer leads to a member. Another one may.
+type deadRouteError struct{ error }
+
+func (e deadRouteError) Unwrap() error { return e.error }
 
 // relayedStream is a stream to a member over others.
 type relayedStream struct {

@@ -214,3 +214,25 @@ func TestUndialledMembersAreFound(t *testing.T) {
 		}
 	})
 }
+
+// TestQuestionOutlivesItsRelay: `hosts` must not list a member as away because the relay of the last question has gone.
+func TestQuestionOutlivesItsRelay(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 4)
+		relays := map[record.PublicKey]*agent{}
+		dialsOnly := Options{Listen: []string{}}
+		for _, k := range keys[:2] {
+			relay := start(t, "relay", newFake(k, policy), Options{})
+			relays[relay.self] = relay
+			dialsOnly.Bootstrap = append(dialsOnly.Bootstrap, relay.node.Addrs()...)
+		}
+		a, b := start(t, "a", newFake(keys[2], policy), dialsOnly), start(t, "b", newFake(keys[3], policy), dialsOnly)
+		eventually(t, func() bool { return connectedPeers(a) == 2 && connectedPeers(b) == 2 }, "both reach the relays")
+		route := must(a.node.querier.reach(t.Context(), b.self))
+		relays[route.over.key].stop()
+		eventually(t, func() bool { return connectedPeers(a) == 1 }, "the relay is gone")
+		if _, err := a.node.Report(t.Context(), b.self); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -30,6 +30,12 @@ const (
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
+	q.onDemand.connect(ctx, member)
+	return q.findRoute(ctx, member)
+}
+
+// findRoute is reach without a new connection.
+func (q *querier) findRoute(ctx context.Context, member record.PublicKey) (*session, error) {
 	if s := q.sessions.member(member); s != nil {
 		return s, nil
 	}
@@ -47,30 +53,6 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 		return nil, q.unreachableError(member)
 	}
 	return s, nil
-}
-
-// Undialled returns the members that are connected to others, and not to this host only because it has not dialled them: the network is
-// large, or many have just joined. It may block for a search.
-func (n *Node) Undialled(ctx context.Context) (members []record.PublicKey) {
-	if !n.life.hasBegun() {
-		return nil
-	}
-	rights := n.replica.Rights()
-	all := rights.Members()
-	if len(all) <= rushAbove {
-		return nil
-	}
-	for _, k := range all {
-		r, known := n.book.Get(k.PeerID())
-		cannotDial := known && len(r.Addrs) == 0 || n.dialer.Failure(k.PeerID()) != ""
-		if k == n.me.public || cannotDial || n.Connected(k) || guestsOf(rights).Stopped(k) {
-			continue
-		}
-		if _, err := n.querier.reach(ctx, k); err == nil {
-			members = append(members, k)
-		}
-	}
-	return members
 }
 
 // searchAll looks for ways to all members that are not connected.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/internal/testslow"
 	"syncagent/p2p/limits"
@@ -102,4 +103,27 @@ func TestQuestionFindsADeadConnectionAtRest(t *testing.T) {
 			t.Error("it is still connected")
 		}
 	})
+}
+
+// TestSlowPeerIsNotDroppedInALoop needs real sockets: the kernel says whether the peer takes our packets.
+func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
+	hs := cluster(t, 2)
+	w := &watch{net: hs[0].node.host.Network(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
+	now := time.Now()
+	unanswered := func(d time.Duration) *session {
+		s := newSession(hs[1].self, member)
+		s.rtt = time.Millisecond
+		s.lastReceived.Store(int64(uptime() - limits.Silent - d))
+		s.notePing(now.Add(-d))
+		return s
+	}
+	const slow = 2 * limits.Dead
+	if !w.isDead(unanswered(slow), now, 0) {
+		t.Fatal("a silent peer is not dropped the first time")
+	}
+	w.drop(unanswered(slow), now)
+	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time after that")
+	if !w.isDead(unanswered(slow+limits.Lull), now, 0) {
+		t.Error("a peer that hangs is never dropped")
+	}
 }

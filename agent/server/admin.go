@@ -36,6 +36,9 @@ type service struct {
 func (s *service) ready() bool { return s.Serves() && !s.DiskHangs() }
 
 func (s *service) Peers(ctx context.Context, _ *connect.Request[apiv1.PeersRequest]) (*connect.Response[apiv1.PeersResponse], error) {
+	if crowd, ok := s.Options.Peers.(fleet.Crowd); ok && access.CallerOf(ctx).Control {
+		crowd.DialRest(ctx) // or members that run would be listed as away
+	}
 	r := &apiv1.PeersResponse{Peers: s.Options.Peers.Peers(), Paused: s.Options.Peers.Paused()}
 	if !access.CallerOf(ctx).Control {
 		r.Peers = publicPeers(r.Peers)

@@ -260,6 +260,7 @@ func (q *Querier) connected(hosts []*hostProgress, anyway ...record.PublicKey) [
 
 // Crowd is a Peers that may not have dialled all members that it could.
 type Crowd interface {
+	DialRest(context.Context)
 	Undialled(context.Context) []record.PublicKey
 }
 

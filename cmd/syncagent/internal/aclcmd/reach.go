@@ -23,9 +23,11 @@ import (
 // Both wait only for hosts that are reached, so they cost one question if all others are up to date or away.
 
 const (
-	reachWait   = 2 * time.Second        // for hosts that are reached
+	reachWait   = 2 * time.Second        // for hosts that are reached, after the last one that confirmed
 	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation
 	firstAnswer = 500 * time.Millisecond // for a host to answer; it grows whenever one does not
+	perMember   = 20 * time.Millisecond  // in addition, since all are asked at once
+	lastAnswer  = revokeWait - reachWait // at most, so that the questions end with these two
 	firstPause  = 10 * time.Millisecond  // between two questions; it doubles
 	longestRest = 250 * time.Millisecond
 	hostsNamed  = 10
@@ -72,23 +74,30 @@ func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.Ho
 	again func(open []member, confirmed int, waited time.Duration) bool,
 ) (open []member, confirmed int, err error) {
 	settled := map[string]bool{}
-	patience, rest := firstAnswer, firstPause
-	for began := time.Now(); ; rest = min(2*rest, longestRest) {
+	// In a large network, this connects the agent to the members that it has left out.
+	known, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{})
+	if err != nil {
+		return nil, 0, err
+	}
+	patience := min(firstAnswer+time.Duration(len(known.GetPeers()))*perMember, lastAnswer)
+	rest := firstPause
+	for progressed := time.Now(); ; rest = min(2*rest, longestRest) {
 		own, members, err := askMembers(ctx, env, patience)
 		if err != nil {
 			return nil, 0, err
 		}
 		open = slices.DeleteFunc(members, func(m member) bool {
-			if done(m, own) {
+			if done(m, own) && !settled[m.GetPeerId()] {
 				settled[m.GetPeerId()] = true
+				progressed = time.Now()
 			}
 			return settled[m.GetPeerId()]
 		})
-		if len(open) == 0 || !again(open, len(settled), time.Since(began)) {
+		if len(open) == 0 || !again(open, len(settled), time.Since(progressed)) {
 			return open, len(settled), nil
 		}
 		if slices.ContainsFunc(open, func(m member) bool { return m.GetState() == apiv1.HostState_HOST_STATE_SILENT }) {
-			patience = min(3*patience, revokeWait-reachWait) // so the questions end with reachWait and revokeWait
+			patience = min(3*patience, lastAnswer)
 		}
 		if !pause.For(ctx, rest) {
 			return nil, 0, ctx.Err()
