@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -18,6 +19,7 @@ import (
 const (
 	maxRelays   = 16              // between two members
 	searchers   = 16              // members that are asked at a time
+	maxSearches = 3               // for one question: a search that it joins may be just ending
 	searchWait  = time.Second     // for the answer of one
 	searchAgain = 3 * time.Second // so long who was not found is away
 
@@ -36,45 +38,44 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 
 // findRoute is reach without a new connection.
 func (q *querier) findRoute(ctx context.Context, member record.PublicKey) (*session, error) {
-	if s := q.sessions.member(member); s != nil {
-		return s, nil
-	}
-	s, outdated := q.routes.lookUp(member)
-	needsSearch := s == nil && outdated
-	if needsSearch && q.life.hasBegun() && q.replica.Rights().Member(member) {
+	for searches := 0; ; searches++ {
+		s, outdated := q.routes.lookUp(member)
+		if s = cmp.Or(q.sessions.member(member), s); s != nil {
+			return s, nil
+		}
+		if !outdated || searches == maxSearches || !q.life.hasBegun() || !q.replica.Rights().Member(member) {
+			return nil, q.unreachableError(member)
+		}
+		q.routes.seek(member)
 		select {
-		case <-q.searches.DoChan("", func() (any, error) { q.searchAll(); return nil, nil }):
+		case <-q.searches.DoChan("", func() (any, error) { q.searchSought(); return nil, nil }):
 		case <-ctx.Done():
 			return nil, errNoAnswer
 		}
-		s, _ = q.routes.lookUp(member)
 	}
-	if s == nil {
-		return nil, q.unreachableError(member)
-	}
-	return s, nil
 }
 
-// searchAll looks for ways to all members that are not connected.
-func (q *querier) searchAll() {
+// searchSought looks for ways to the members that callers have asked for, also meanwhile. It stops there: a search for a member that is
+// off asks the whole network.
+func (q *querier) searchSought() {
 	if !q.life.enter() {
 		return
 	}
 	defer q.life.leave()
-	found, _ := q.search(context.Background(), q.replica.Rights().Members(), searchWait)
-	q.routes.replace(found)
+	sr := q.search(context.Background(), q.routes.goals, searchWait)
+	q.routes.endSearch(sr.found, !sr.ended)
 }
 
 // searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
 func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
-	found, rest := q.search(ctx, goals, patientWait)
-	q.routes.add(found)
-	return searchAgain + rest
+	sr := q.search(ctx, func() []record.PublicKey { return goals }, patientWait)
+	q.routes.add(sr.found)
+	return searchAgain + sr.rest
 }
 
 // search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
 // found the goals. Each member has so long to answer.
-func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait time.Duration) (found map[record.PublicKey]*session, rest time.Duration) {
+func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, wait time.Duration) *search {
 	sr := &search{goals: goals, failed: q.routes.failures(), missing: map[record.PublicKey]bool{}, found: map[record.PublicKey]*session{}}
 	for _, k := range q.replica.Rights().Members() {
 		if k != q.self && !q.sessions.hasMember(k) {
@@ -101,12 +102,12 @@ func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait tim
 		_ = all.Wait()
 		relays = sr.endRound()
 	}
-	return sr.found, sr.rest
+	return sr
 }
 
 // search is the state of one search, which goes one relay further in each round.
 type search struct {
-	goals  []record.PublicKey
+	goals  func() []record.PublicKey
 	failed map[record.PublicKey]record.PublicKey // see routeTable.failed
 
 	mu      sync.Mutex
@@ -114,13 +115,15 @@ type search struct {
 	found   map[record.PublicKey]*session
 	round   []record.PublicKey // found in this round
 	rest    time.Duration
+	ended   bool // early, because the goals were found
 }
 
 // wanted returns the members to ask about, or none if the goals are found. Other members count because they may be relays.
 func (sr *search) wanted() []record.PublicKey {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
-	if !slices.ContainsFunc(sr.goals, func(k record.PublicKey) bool { return sr.missing[k] }) {
+	sr.ended = sr.ended || !slices.ContainsFunc(sr.goals(), func(k record.PublicKey) bool { return sr.missing[k] })
+	if sr.ended {
 		return nil
 	}
 	return slices.Collect(maps.Keys(sr.missing))
@@ -184,11 +187,13 @@ type routeTable struct {
 	mu       sync.Mutex
 	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
 	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
-	searched time.Time                             // when the last search for all members ended
+	sought   map[record.PublicKey]bool             // the goals of the present or next search
+	searched time.Time                             // when the last search ended that has asked everybody
 }
 
 func newRouteTable() *routeTable {
-	return &routeTable{indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{}}
+	return &routeTable{indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{},
+		sought: map[record.PublicKey]bool{}}
 }
 
 // lookUp returns the session of a member that was found behind a relay, or nil, and whether a new search may find more.
@@ -198,11 +203,28 @@ func (t *routeTable) lookUp(member record.PublicKey) (s *session, outdated bool)
 	return t.indirect[member], time.Since(t.searched) > searchAgain
 }
 
-// replace takes the result of a search for all members.
-func (t *routeTable) replace(found map[record.PublicKey]*session) {
+func (t *routeTable) seek(member record.PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.indirect, t.searched = found, time.Now()
+	t.sought[member] = true
+}
+
+func (t *routeTable) goals() []record.PublicKey {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.sought))
+}
+
+// endSearch takes the result of a search for the goals. If that has asked everybody, all other members are away.
+func (t *routeTable) endSearch(found map[record.PublicKey]*session, askedAll bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.sought)
+	if askedAll {
+		clear(t.indirect)
+		t.searched = time.Now()
+	}
+	maps.Copy(t.indirect, found)
 }
 
 // add takes the result of a search for some members.
