@@ -49,14 +49,27 @@ func (f *fleet) write() {
 
 func (f *fleet) wait() {
 	f.fullNames() // --wait covers only the hosts that the writer knows
-	f.measure("wait: put --wait all --for triggered", 3, func() { f.putAndWait("plain") })
+	f.measure("wait: put --wait connected", 1, func() { f.putAndWait("plain", "connected") })
+	f.measure("wait: put --wait all --for triggered", 3, func() { f.putAndWait("plain", "all") })
 	f.measure("wait: hosts", 2, f.hostsAreListed)
+	f.measure("wait: peers on the last host", 1, f.peersAreConnected)
+}
+
+var listedAway = regexp.MustCompile(`\saway\s`)
+
+func (f *fleet) peersAreConnected() {
+	process.Eventually(f.t, func() error {
+		if away := len(listedAway.FindAllString(f.hosts[len(f.hosts)-1].Must("peers"), -1)); away > 0 {
+			return fmt.Errorf("peers lists %d hosts as away", away)
+		}
+		return nil
+	})
 }
 
 // putAndWait requires that all hosts have the file as soon as the command has succeeded.
-func (f *fleet) putAndWait(mirror string) string {
+func (f *fleet) putAndWait(mirror, whom string) string {
 	value := newValue()
-	f.writer.Must("put", "/"+mirror+"/file", value, "--wait", "all", "--for", "triggered", "--timeout", process.Patience.String())
+	f.writer.Must("put", "/"+mirror+"/file", value, "--wait", whom, "--for", "triggered", "--timeout", process.Patience.String())
 	for _, h := range f.hosts {
 		must(f.t, hasFile(mirror, value)(h))
 	}
@@ -137,7 +150,7 @@ func (f *fleet) ownValues() {
 func (f *fleet) waves() {
 	f.hostsAreListed()
 	f.measure("waves: a good change", 1, func() { f.deliver("waved") })
-	good := f.putAndWait("waved") // the bad change must not meet a host that is still busy
+	good := f.putAndWait("waved", "all") // the bad change must not meet a host that is still busy
 	bad := "wrong " + newValue()
 	f.measure("waves: a bad change", 1, func() {
 		f.writer.Must("put", "/waved/file", bad)
