@@ -90,7 +90,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	demand := &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
 		replica: replica}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, open: open, dialFailure: n.dialer.Failure,
-		onDemand: demand, life: life, meter: n.meter, replica: replica}
+		book: book, onDemand: demand, life: life, meter: n.meter, replica: replica}
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,

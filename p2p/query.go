@@ -13,6 +13,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -42,6 +43,7 @@ type querier struct {
 	self        record.PublicKey
 	sessions    *sessionTable
 	routes      *routeTable
+	book        *addrbook.Book
 	onDemand    *onDemand
 	open        opener
 	dialFailure func(peer.ID) string

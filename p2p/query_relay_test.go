@@ -160,7 +160,7 @@ func TestSearchPrefersAnotherRelayAfterAFailure(t *testing.T) {
 	goal := []record.PublicKey{{1}}
 	liar, honest := newSession(record.PublicKey{2}, member), newSession(record.PublicKey{3}, member)
 	for _, relays := range [][]*session{{liar}, {liar, honest}} {
-		sr := &search{goals: goal, failed: map[record.PublicKey]record.PublicKey{goal[0]: liar.key},
+		sr := &search{goals: func() []record.PublicKey { return goal }, failed: map[record.PublicKey]record.PublicKey{goal[0]: liar.key},
 			missing: map[record.PublicKey]bool{goal[0]: true}, found: map[record.PublicKey]*session{}}
 		for _, relay := range relays {
 			sr.note(relay, sr.wanted(), 1)
@@ -233,6 +233,19 @@ func TestQuestionOutlivesItsRelay(t *testing.T) {
 		eventually(t, func() bool { return connectedPeers(a) == 1 }, "the relay is gone")
 		if _, err := a.node.Report(t.Context(), b.self); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestSearchEndsAtItsGoal(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 5)
+		must(hs[0].node.Report(t.Context(), hs[2].self))
+		if s, _ := hs[0].node.routes.lookUp(hs[4].self); s != nil {
+			t.Error("it has gone on to a member that nobody wants")
+		}
+		if _, err := hs[0].node.Report(t.Context(), hs[4].self); err != nil {
+			t.Errorf("that member counts as away: %v", err)
 		}
 	})
 }

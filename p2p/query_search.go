@@ -20,6 +20,7 @@ const (
 	maxRelays   = 16              // between two members
 	searchers   = 16              // members that are asked at a time
 	maxSearches = 3               // for one question: a search that it joins may be just ending
+	scouts      = 3               // see scoutsFirst
 	searchWait  = time.Second     // for the answer of one
 	searchAgain = 3 * time.Second // so long who was not found is away
 
@@ -84,25 +85,42 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, w
 	}
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	for relays, hops := q.sessions.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
-		var all errgroup.Group
-		all.SetLimit(searchers)
-		for _, relay := range relays {
-			all.Go(func() error {
-				if wanted := sr.wanted(); len(wanted) > 0 && ctx.Err() == nil {
-					near := q.askNear(ctx, relay, wanted, wait)
-					sr.note(relay, near, len(wanted))
-				}
-				if len(sr.wanted()) == 0 {
-					done()
-				}
-				return nil
-			})
+	ask := func(relay *session) {
+		if wanted := sr.wanted(); len(wanted) > 0 && ctx.Err() == nil {
+			sr.note(relay, q.askNear(ctx, relay, wanted, wait), len(wanted))
 		}
-		_ = all.Wait()
+		if len(sr.wanted()) == 0 {
+			done()
+		}
+	}
+	for relays, hops := q.sessions.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
+		for _, group := range q.scoutsFirst(relays) {
+			var all errgroup.Group
+			all.SetLimit(searchers)
+			for _, relay := range group {
+				all.Go(func() error { ask(relay); return nil })
+			}
+			_ = all.Wait()
+		}
 		relays = sr.endRound()
 	}
 	return sr
+}
+
+// scoutsFirst divides the members of one round into groups that are asked in turn. Each question through a relay costs a handshake. So if
+// there are many, those that have had their addresses longest go first: new hosts have connected to them.
+func (q *querier) scoutsFirst(members []*session) [][]*session {
+	if len(members) <= searchers || members[0].over == nil {
+		return [][]*session{members}
+	}
+	since := func(s *session) time.Time {
+		if r, known := q.book.Get(s.id); known {
+			return r.Time()
+		}
+		return s.since
+	}
+	slices.SortFunc(members, func(a, b *session) int { return since(a).Compare(since(b)) })
+	return [][]*session{members[:scouts], members[scouts:]}
 }
 
 // search is the state of one search, which goes one relay further in each round.
@@ -179,73 +197,4 @@ func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
 	}
 	near := slices.DeleteFunc(of, func(k record.PublicKey) bool { return !q.sessions.hasMember(k) })
 	return f.Write(codec.FrameNear, codec.EncodeKeys(near))
-}
-
-// routeTable holds the ways to members that are not connected. Searches fill it, and a stream that cannot be opened removes its way.
-// It is safe for concurrent use, and takes no other lock while it holds mu.
-type routeTable struct {
-	mu       sync.Mutex
-	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
-	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
-	sought   map[record.PublicKey]bool             // the goals of the present or next search
-	searched time.Time                             // when the last search ended that has asked everybody
-}
-
-func newRouteTable() *routeTable {
-	return &routeTable{indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{},
-		sought: map[record.PublicKey]bool{}}
-}
-
-// lookUp returns the session of a member that was found behind a relay, or nil, and whether a new search may find more.
-func (t *routeTable) lookUp(member record.PublicKey) (s *session, outdated bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.indirect[member], time.Since(t.searched) > searchAgain
-}
-
-func (t *routeTable) seek(member record.PublicKey) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.sought[member] = true
-}
-
-func (t *routeTable) goals() []record.PublicKey {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Collect(maps.Keys(t.sought))
-}
-
-// endSearch takes the result of a search for the goals. If that has asked everybody, all other members are away.
-func (t *routeTable) endSearch(found map[record.PublicKey]*session, askedAll bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	clear(t.sought)
-	if askedAll {
-		clear(t.indirect)
-		t.searched = time.Now()
-	}
-	maps.Copy(t.indirect, found)
-}
-
-// add takes the result of a search for some members.
-func (t *routeTable) add(found map[record.PublicKey]*session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.Copy(t.indirect, found)
-}
-
-func (t *routeTable) failures() map[record.PublicKey]record.PublicKey {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return maps.Clone(t.failed)
-}
-
-// forget forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
-func (t *routeTable) forget(s *session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if known := t.indirect[s.key]; known != nil && known.over == s.over {
-		delete(t.indirect, s.key)
-		t.searched, t.failed[s.key] = time.Time{}, s.over.key
-	}
 }
