@@ -217,7 +217,7 @@ func TestBroadcasterPushesPrivateEntriesToTheirReaders(t *testing.T) {
 	keys, policy := testMembers(t, 3)
 	policy.Private = map[string][]record.PublicKey{"/secret": policy.Keys[:2]}
 	reader, other := newSession(policy.Keys[1], member), newSession(policy.Keys[2], member)
-	br, r := &broadcaster{sessions: tableOf(reader, other)}, newFake(keys[0], policy)
+	br, r := &broadcaster{onDemand: &onDemand{sessions: newSessionTable()}, sessions: tableOf(reader, other)}, newFake(keys[0], policy)
 	br.push([]record.Outgoing{r.put([]byte("v"), "/secret/x"), r.put([]byte("v"), "/public")}, policy)
 	if toReader, toOther := len(reader.pushes.take()), len(other.pushes.take()); toReader != 1 || toOther != 0 {
 		t.Errorf("%d pushes to the reader, %d to another member", toReader, toOther)
@@ -228,8 +228,8 @@ func TestQuerierFindsARelay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		keys, policy := testMembers(t, 4)
 		a, relay, far, off := newFake(keys[0], policy), newSession(policy.Keys[1], member), policy.Keys[2], policy.Keys[3]
-		there := &querier{sessions: tableOf(newSession(far, member))}
-		q := &querier{self: a.self, sessions: tableOf(relay), routes: newRouteTable(), life: &lifetime{}, meter: testMeter(t, a, nil), replica: a,
+		there := &querier{onDemand: &onDemand{sessions: newSessionTable()}, sessions: tableOf(newSession(far, member))}
+		q := &querier{onDemand: &onDemand{sessions: newSessionTable()}, self: a.self, sessions: tableOf(relay), routes: newRouteTable(), life: &lifetime{}, meter: testMeter(t, a, nil), replica: a,
 			dialFailure: func(peer.ID) string { return "no route" }}
 		q.life.begin(func() {})
 		q.open = servedBy(t, a.self, func(_ context.Context, _ *session, f *codec.Conn) error {

@@ -210,7 +210,15 @@ func TestUndialledMembersAreFound(t *testing.T) {
 		time.Sleep(syncEvery)
 		h := slices.MinFunc(hs, func(a, b *agent) int { return connectedPeers(a) - connectedPeers(b) })
 		if found := len(h.node.Undialled(t.Context())); found == 0 || found+connectedPeers(h) != len(hs)-1 {
-			t.Errorf("%d connected and %d found of %d", connectedPeers(h), found, len(hs)-1)
+			t.Fatalf("%d connected and %d found of %d", connectedPeers(h), found, len(hs)-1)
+		}
+		hs = append(hs, start(t, "late", newFake(keys[1], policy), Options{Connections: 1, Bootstrap: hs[0].node.Addrs()}))
+		time.Sleep(syncEvery) // now no search has to ask everybody
+		gone := h.node.Undialled(t.Context())[0]
+		hs[slices.IndexFunc(hs, func(other *agent) bool { return other.self == gone })].stop()
+		time.Sleep(syncEvery)
+		if slices.Contains(h.node.Undialled(t.Context()), gone) {
+			t.Error("a member that has gone since is still found")
 		}
 	})
 }

@@ -56,7 +56,10 @@ func (od *onDemand) isUndialled(k record.PublicKey) bool {
 
 // connect has an undialled member dialled, and waits briefly for the outcome.
 func (od *onDemand) connect(ctx context.Context, k record.PublicKey) {
-	if _, known := od.book.Get(k.PeerID()); !known || !od.applies() || !od.isUndialled(k) {
+	if !od.applies() || !od.isUndialled(k) {
+		return
+	}
+	if _, known := od.book.Get(k.PeerID()); !known || !od.replica.Rights().Member(k) {
 		return
 	}
 	defer od.waiting.Add(-1)
@@ -123,6 +126,7 @@ func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
 	}
 	undialled := n.querier.onDemand.undialled()
 	n.DialRest(ctx)
+	n.routes.forgetOld(undialled)
 	return slices.DeleteFunc(undialled, func(k record.PublicKey) bool {
 		_, err := n.querier.findRoute(ctx, k)
 		return err != nil
