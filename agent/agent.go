@@ -366,7 +366,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	voided := openVoided(r.config.DataDir, r.store, a.alarms, a.log)
 	group.Go(func() error {
 		r.concludeFirstSync(ctx, voided)
-		r.caughtUp.Run(ctx, r.membersToHear, r.node.Peers)
+		r.caughtUp.Run(ctx, r.membersToHear, r.node.ConnectedPeers)
 		return nil
 	})
 	r.awaitFounding(ctx)

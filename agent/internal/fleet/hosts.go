@@ -121,6 +121,10 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 	for _, peer := range q.own.Peers.Peers() { // those that answered over others have said their version by now
 		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.PeerId == peer.GetPeerId() }); i > 0 {
 			hosts[i].Version = peer.GetVersion()
+			if hosts[i].State == apiv1.HostState_HOST_STATE_AWAY && peer.GetConnected() { // it was dialled for the question
+				hosts[i].State = apiv1.HostState_HOST_STATE_SILENT
+				hosts[i].Error = "no answer in time"
+			}
 		}
 	}
 	slices.SortStableFunc(hosts[1:], func(a, b *apiv1.Host) int { return cmp.Compare(a.Name, b.Name) })

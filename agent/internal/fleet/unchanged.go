@@ -171,6 +171,9 @@ type lag struct {
 
 // findLag asks all hosts at the same time.
 func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []progress.PathVersion, stage progress.Stage) (l lag) {
+	if crowd, ok := q.own.Peers.(Crowd); ok {
+		crowd.DialRest(ctx) // first, because a host that answers late is not waited for
+	}
 	own := q.own.reportFor(q.own.Self)
 	doubts := make([]doubt, len(hosts))
 	forReport, cancelReport := context.WithTimeout(ctx, splayAsked)
