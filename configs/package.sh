@@ -161,7 +161,7 @@ if [ \$1 -ge 1 ]; then $restart; else $name_secrets; fi
 %defattr(-,root,root)
 %dir /etc/syncagent
 %config(noreplace) %attr(0600,root,root) /etc/syncagent/syncagent.yaml
-$(cd "$root" && find usr -type f | sed -e 's|^|/|' -e 's|^/usr/share/doc/|%doc &|' | LC_ALL=C sort)
+$(cd "$root" && find usr -type f | sed -e 's|^|/|' -e 's|.*/LICENSE$|%license &|' -e 's|.*/licenses.txt$|%license &|' -e 's|^/usr/share/doc/|%doc &|' | LC_ALL=C sort)
 END
 	rpmbuild --quiet -bb --target "$cpu" --buildroot "$root" --noclean --define "_topdir $work/rpm" --define "_rpmdir $work" \
 		--define "_rpmfilename syncagent-%{VERSION}-%{RELEASE}.%{ARCH}.rpm" "$work/syncagent.spec"

@@ -67,6 +67,9 @@ func TestPackages(t *testing.T) {
 					t.Errorf("no %s in\n%s", row, list)
 				}
 			}
+			if kind == "rpm" && !strings.Contains(output(t, tree, "rpm", "-qpL", "dist/"+p.file), "licenses.txt") {
+				t.Error("an installation without documents lacks the licences")
+			}
 			if p.not != "" && strings.Contains(list, p.not) {
 				t.Errorf("it has %s", p.not)
 			}
