@@ -45,6 +45,7 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 		{name: "quotation marks of a word processor", text: "mirrors: [{prefix: /certs, dir: \u201c/srv\u201d}]", want: "mirrors[0].dir: the character U+201C"},
 		{name: "such quotation marks as a value", text: mirror + "on_change: [notify, \"\u201cdone\u201d\"]}"},
 		{name: "a port without a host", text: "bootstrap: [7424]", want: "bootstrap[0]: want HOST:PORT"},
+		{name: "debounce of zero", text: mirror + "debounce: 0s}", want: "1ms in place of zero"},
 		{name: "debounce out of order", text: mirror + "debounce: 2s:1s}", want: "mirrors[0].debounce: want a time such as 1s"},
 		{name: "host with a user", text: "bootstrap: ['root@db1:7424']", want: "neither a host name nor an IP address"},
 		{name: "variable for a list", env: [2]string{"SYNCAGENT_BOOTSTRAP", "db1:7424, db2:7424"}},

@@ -37,8 +37,11 @@ func (d *DebounceConfig) Set(text string) error {
 	if both && err == nil {
 		err = set.Max.UnmarshalText([]byte(most))
 	}
+	if err == nil && set.Min == 0 {
+		return errors.New("want a time such as 1s; for hardly any delay, use 1ms in place of zero")
+	}
 	outOfOrder := both && set.Max < set.Min
-	if err != nil || set.Min <= 0 || outOfOrder {
+	if err != nil || set.Min < 0 || outOfOrder {
 		return errors.New("want a time such as 1s, or the least and the most: 1s:4s")
 	}
 	*d = set

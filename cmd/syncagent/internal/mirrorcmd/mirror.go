@@ -106,8 +106,9 @@ DIR/.syncagent-data to a directory with one state of PREFIX. The old one stays f
 The command runs after files at or below path have changed. "timeout" and "null" are optional.
 
 With --service NAME, a mirror service does this from now on, as root, in a systemd unit. In its
-settings file, each flag is a variable SYNCAGENT_MIRROR_FLAG; a list has commas or spaces, or is
-JSON. The agent itself can keep mirrors that need no privileges: see mirrors in its configuration.`,
+settings file, each flag is a variable SYNCAGENT_MIRROR_FLAG. Only there does a list have commas or
+spaces, or the form of JSON; on the command line, repeat the flag. The agent itself can keep mirrors
+that need no privileges: see mirrors in its configuration.`,
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()
