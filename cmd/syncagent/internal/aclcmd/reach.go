@@ -23,13 +23,12 @@ import (
 // Both wait only for hosts that are reached, so they cost one question if all others are up to date or away.
 
 const (
-	reachWait   = 2 * time.Second        // for hosts that are reached, after the last one that confirmed
+	reachWait   = 2 * time.Second        // for hosts that are reached
 	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation
 	firstAnswer = 500 * time.Millisecond // for a host to answer; it grows whenever one does not
-	perMember   = 20 * time.Millisecond  // in addition, since all are asked at once
-	lastAnswer  = revokeWait - reachWait // at most, so that the questions end with these two
 	firstPause  = 10 * time.Millisecond  // between two questions; it doubles
 	longestRest = 250 * time.Millisecond
+	perMember   = 30 * time.Millisecond // that has confirmed: both waits are so much longer
 	hostsNamed  = 10
 )
 
@@ -73,31 +72,32 @@ func (m member) mayBeAhead(own *apiv1.HostReport) bool {
 func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.HostReport) bool,
 	again func(open []member, confirmed int, waited time.Duration) bool,
 ) (open []member, confirmed int, err error) {
-	settled := map[string]bool{}
 	// In a large network, this connects the agent to the members that it has left out.
-	known, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{})
-	if err != nil {
+	if _, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{}); err != nil {
 		return nil, 0, err
 	}
-	patience := min(firstAnswer+time.Duration(len(known.GetPeers()))*perMember, lastAnswer)
-	rest := firstPause
-	for progressed := time.Now(); ; rest = min(2*rest, longestRest) {
+	settled := map[string]bool{}
+	patience, rest := firstAnswer, firstPause
+	for began := time.Now(); ; rest = min(2*rest, longestRest) {
 		own, members, err := askMembers(ctx, env, patience)
 		if err != nil {
 			return nil, 0, err
 		}
 		open = slices.DeleteFunc(members, func(m member) bool {
-			if done(m, own) && !settled[m.GetPeerId()] {
+			if done(m, own) {
 				settled[m.GetPeerId()] = true
-				progressed = time.Now()
 			}
 			return settled[m.GetPeerId()]
 		})
-		if len(open) == 0 || !again(open, len(settled), time.Since(progressed)) {
+		waited := time.Since(began) - time.Duration(len(settled))*perMember
+		if len(open) == 0 || !again(open, len(settled), waited) {
 			return open, len(settled), nil
 		}
 		if slices.ContainsFunc(open, func(m member) bool { return m.GetState() == apiv1.HostState_HOST_STATE_SILENT }) {
-			patience = min(3*patience, lastAnswer)
+			patience = min(4*patience, revokeWait-reachWait) // so the questions end with reachWait and revokeWait
+		}
+		if waited < reachWait {
+			patience = min(patience, max(firstAnswer, reachWait-waited))
 		}
 		if !pause.For(ctx, rest) {
 			return nil, 0, ctx.Err()
