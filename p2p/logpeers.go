@@ -22,13 +22,20 @@ func (e peerEvents) info(message string, p peer.ID, details ...slog.Attr) {
 	e.Event(slog.LevelInfo, message, nameOf(e.replica, p), append([]slog.Attr{slog.String("peer", p.String())}, details...)...)
 }
 
+const notReachable = "peer not reachable, trying on"
+
+func (e peerEvents) connected(p peer.ID) {
+	e.Withdraw(slog.LevelWarn, notReachable, nameOf(e.replica, p))
+	e.info("peer connected", p, slog.Bool("member", true))
+}
+
 // unreachable is dial.Options.Unreachable.
 func (e peerEvents) unreachable(p peer.ID, addr string, err error) {
 	name := addr
 	if p != "" {
 		name = nameOf(e.replica, p)
 	}
-	e.Event(slog.LevelWarn, "peer not reachable, trying on", name, slog.String("addr", addr), slog.String("err", cmp.Or(nethost.Cause(err), "no answer in time")))
+	e.Event(slog.LevelWarn, notReachable, name, slog.String("addr", addr), slog.String("err", cmp.Or(nethost.Cause(err), "no answer in time")))
 }
 
 // nameOf returns the name that the policy has for a peer, or else its ID.

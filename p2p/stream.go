@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -201,7 +200,7 @@ func (ss *streams) noteHello(s *session, h *codec.Hello, stage firstsync.Stage) 
 		return
 	}
 	if first && s.over == nil && !s.relayed { // not earlier: a probe, and a peer that refuses this host, say no hello
-		ss.events.info("peer connected", s.id, slog.Bool("member", true))
+		ss.events.connected(s.id)
 	}
 	ss.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {

@@ -62,6 +62,15 @@ func (l *Log) Event(level slog.Level, message, name string, details ...slog.Attr
 	}
 }
 
+// Withdraw takes a host out of a line that is still being collected, because the message is no longer true.
+func (l *Log) Withdraw(level slog.Level, message, name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b := l.bursts[kind{level, message}]; b != nil {
+		b.names = slices.DeleteFunc(b.names, func(other string) bool { return other == name })
+	}
+}
+
 // Flush logs the lines that are due.
 func (l *Log) Flush() { l.flush(period) }
 

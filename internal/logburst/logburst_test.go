@@ -37,3 +37,17 @@ func TestBurstHasFewLinesAndAllNames(t *testing.T) {
 		}
 	})
 }
+
+func TestWithdrawnHostIsNotNamed(t *testing.T) {
+	var out strings.Builder
+	l := New(slog.New(slog.NewTextHandler(&out, nil)))
+	for range inFull + 1 {
+		l.Event(slog.LevelWarn, "away", "web1")
+	}
+	l.Event(slog.LevelWarn, "away", "web2")
+	l.Withdraw(slog.LevelWarn, "away", "web2")
+	l.Close()
+	if !strings.HasSuffix(out.String(), "times=1 names=web1\n") {
+		t.Error(&out)
+	}
+}
