@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -44,7 +45,7 @@ func (n *Node) controls(ctx context.Context, s *session) {
 		failures++
 		n.log.Debug("control stream ended", "peer", s.id, "err", err)
 		if failures >= controlFailures {
-			s.noteClosing("peer does not answer, connection closed")
+			s.noteClosing("peer does not answer, connection closed", slog.Any("err", err))
 			n.closePeer(s.id)
 			return
 		}

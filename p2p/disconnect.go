@@ -64,10 +64,11 @@ func closeTwin(a, b network.Conn) {
 }
 
 // noteClosing notes why this host closes the connection, for the log.
-func (s *session) noteClosing(message string) {
+func (s *session) noteClosing(message string, detail slog.Attr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closedFor = message
+	s.closedDetail = detail
 }
 
 // beginRemoval reports whether the membership of a peer has ended and removeMember is to follow. If so it has entered the

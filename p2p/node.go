@@ -155,6 +155,7 @@ type Node struct {
 	admission   *admission
 	founder     *founder
 	policies    *policyExchange
+	onDemand    *onDemand
 	querier     *querier
 	answerer    *answerer
 	syncer      *syncer

@@ -87,10 +87,10 @@ func assemble(o Options, me identity) (*Node, error) {
 	open, seen, syncs := n.streams.open, newSeenBlocks(), new(flow.Lane)
 	n.policies = &policyExchange{self: me.public, open: open, limits: n.limits, replica: replica, log: log, lines: lines,
 		exchanging: make(limits.Semaphore, 1)}
-	demand := &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
-		replica: replica}
+	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
+		replica: replica, until: map[record.PublicKey]time.Time{}}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, open: open, dialFailure: n.dialer.Failure,
-		book: book, onDemand: demand, life: life, meter: n.meter, replica: replica}
+		book: book, onDemand: n.onDemand, life: life, meter: n.meter, replica: replica}
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,
@@ -98,7 +98,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		rush: n.rush, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
 	n.broadcaster = &broadcaster{me: me, connections: o.Connections, sessions: sessions, open: open,
 		echoesWithin: n.querier.echoesWithin, syncer: n.syncer, seen: seen, gate: n.gate, meter: n.meter, replica: replica,
-		onDemand: demand, stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}
+		onDemand: n.onDemand, stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}
 	n.fetcher = &fetcher{sessions: sessions, open: open, race: n.querier.race, syncs: syncs, meter: n.meter, replica: replica,
 		stats: stats, log: log, wake: pause.NewSignal(), chunkPeers: make(limits.Semaphore, chunkPeers)}
 	return n, nil

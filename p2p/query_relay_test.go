@@ -15,6 +15,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
+	"syncagent/test/wire"
 )
 
 // chain starts members in virtual time, each of which is connected only to the one before and the one after it: nobody can dial the addresses that
@@ -205,20 +206,26 @@ func TestUndialledMembersAreFound(t *testing.T) {
 		keys, policy := testMembers(t, rushAbove+2)
 		hs := []*agent{start(t, "hub", newFake(keys[0], policy), Options{})}
 		for i, k := range keys[2:] { // one member is off
-			hs = append(hs, start(t, fmt.Sprint("n", i), newFake(k, policy), Options{Connections: 1, Bootstrap: hs[0].node.Addrs()}))
+			hs = append(hs, start(t, fmt.Sprint("n", i), newFake(k, policy), Options{Connections: 3, Bootstrap: hs[0].node.Addrs()}))
 		}
-		time.Sleep(syncEvery)
+		time.Sleep(3 * askEvery) // all have all addresses
 		h := slices.MinFunc(hs, func(a, b *agent) int { return connectedPeers(a) - connectedPeers(b) })
-		if found := len(h.node.Undialled(t.Context())); found == 0 || found+connectedPeers(h) != len(hs)-1 {
-			t.Fatalf("%d connected and %d found of %d", connectedPeers(h), found, len(hs)-1)
+		before, began := connectedPeers(h), time.Now()
+		var far []int
+		for i, other := range hs {
+			if other != h && !h.node.Connected(other.self) {
+				far = append(far, i)
+			}
 		}
-		hs = append(hs, start(t, "late", newFake(keys[1], policy), Options{Connections: 1, Bootstrap: hs[0].node.Addrs()}))
-		time.Sleep(syncEvery) // now no search has to ask everybody
-		gone := h.node.Undialled(t.Context())[0]
-		hs[slices.IndexFunc(hs, func(other *agent) bool { return other.self == gone })].stop()
-		time.Sleep(syncEvery)
-		if slices.Contains(h.node.Undialled(t.Context()), gone) {
-			t.Error("a member that has gone since is still found")
+		own := slices.Index(hs, h)
+		simulationOf(t).Set(map[wire.Link]bool{{From: own, To: far[0]}: true, {From: far[0], To: own}: true}, 0)
+		if found := len(h.node.Undialled(t.Context())); found+before != len(hs)-1 || connectedPeers(h) != len(hs)-2 {
+			t.Errorf("%d connected and %d found of %d, then %d connected", before, found, len(hs)-1, connectedPeers(h))
+		}
+		hs[far[0]].stop()
+		time.Sleep(demandWait / 4)
+		if found := h.node.Undialled(t.Context()); len(found) > 0 || time.Since(began) >= 2*demandWait {
+			t.Errorf("after one has stopped, %d are found; both calls took %s of virtual time", len(found), time.Since(began))
 		}
 	})
 }

@@ -77,15 +77,3 @@ func (t *routeTable) forget(s *session) {
 		t.searched, t.failed[s.key] = time.Time{}, s.over.key
 	}
 }
-
-// forgetOld forgets the ways to these members unless they were just found. An old way does not show that its member still runs.
-func (t *routeTable) forgetOld(members []record.PublicKey) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, k := range members {
-		if s := t.indirect[k]; s != nil && time.Since(s.since) > searchAgain {
-			delete(t.indirect, k)
-			t.searched = time.Time{}
-		}
-	}
-}

@@ -33,7 +33,9 @@ const (
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
-	q.onDemand.connect(ctx, member)
+	if q.onDemand.applies() {
+		q.onDemand.connect(ctx, member)
+	}
 	return q.findRoute(ctx, member)
 }
 
@@ -63,20 +65,20 @@ func (q *querier) searchSought() {
 		return
 	}
 	defer q.life.leave()
-	sr := q.search(context.Background(), q.routes.goals, searchWait)
+	sr := q.search(context.Background(), q.routes.goals, maxRelays, searchWait)
 	q.routes.endSearch(sr.found, !sr.ended)
 }
 
 // searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
 func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
-	sr := q.search(ctx, func() []record.PublicKey { return goals }, patientWait)
+	sr := q.search(ctx, func() []record.PublicKey { return goals }, maxRelays, patientWait)
 	q.routes.add(sr.found)
 	return searchAgain + sr.rest
 }
 
 // search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
 // found the goals. Each member has so long to answer.
-func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, wait time.Duration) *search {
+func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, mostRelays int, wait time.Duration) *search {
 	sr := &search{goals: goals, failed: q.routes.failures(), missing: map[record.PublicKey]bool{}, found: map[record.PublicKey]*session{}}
 	for _, k := range q.replica.Rights().Members() {
 		if k != q.self && !q.sessions.hasMember(k) {
@@ -93,7 +95,7 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, w
 			done()
 		}
 	}
-	for relays, hops := q.sessions.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
+	for relays, hops := q.sessions.members(), 0; hops < mostRelays && len(relays) > 0; hops++ {
 		for _, group := range q.scoutsFirst(relays) {
 			var all errgroup.Group
 			all.SetLimit(searchers)

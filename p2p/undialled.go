@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,15 +15,16 @@ import (
 )
 
 const (
-	demandWait = 2 * time.Second // for a connection; at most half of the caller's time, so that a relay can still be tried
-	demandPoll = 20 * time.Millisecond
-	fewReaders = 16
+	demandWait  = 2 * time.Second // for a connection; at most half of the caller's time, so that a relay can still be tried
+	demandPoll  = 20 * time.Millisecond
+	demandAgain = time.Minute // until a member is waited for again
+	fewReaders  = 16
 )
 
 // onDemand connects to a member when somebody has a question or a value for it, in a network that is too large to dial all. Every
 // question through a relay needs a handshake, while a connection needs only one.
 //
-// It runs on the goroutines of its callers, and has no lock.
+// It runs on the goroutines of its callers, and takes no other lock while it holds mu.
 type onDemand struct {
 	self        record.PublicKey
 	connections int // Options.Connections
@@ -33,6 +35,9 @@ type onDemand struct {
 	replica     Replica
 
 	waiting atomic.Int64 // calls of connect
+
+	mu    sync.Mutex
+	until map[record.PublicKey]time.Time // when the wait for a member ends, for all callers: one that is off must not delay each in turn
 }
 
 // applies reports whether this host leaves members out, and has room for them. One with few connections dials all that it can anyway.
@@ -56,28 +61,45 @@ func (od *onDemand) isUndialled(k record.PublicKey) bool {
 
 // connect has an undialled member dialled, and waits briefly for the outcome.
 func (od *onDemand) connect(ctx context.Context, k record.PublicKey) {
-	if !od.applies() || !od.isUndialled(k) {
-		return
-	}
-	if _, known := od.book.Get(k.PeerID()); !known || !od.replica.Rights().Member(k) {
+	if _, known := od.book.Get(k.PeerID()); !known || !od.replica.Rights().Member(k) || !od.isUndialled(k) {
 		return
 	}
 	defer od.waiting.Add(-1)
 	if int(od.waiting.Add(1))+len(od.sessions.sorted()) > dialsUpTo*od.connections {
 		return
 	}
-	wait := demandWait
+	wait := time.Until(od.endOfWait(k))
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	defer od.dialer.Need(k.PeerID())()
+	od.dial(k)
 	for pause.For(ctx, demandPoll) {
 		if !od.isUndialled(k) {
 			return
 		}
 	}
+}
+
+// dial has a member dialled soon, and does not block.
+func (od *onDemand) dial(k record.PublicKey) { time.AfterFunc(demandWait, od.dialer.Need(k.PeerID())) }
+
+func (od *onDemand) endOfWait(k record.PublicKey) time.Time {
+	od.mu.Lock()
+	defer od.mu.Unlock()
+	if time.Since(od.until[k]) > demandAgain {
+		od.until[k] = time.Now().Add(demandWait)
+	}
+	return od.until[k]
+}
+
+// noteLost notes that the connection to a member has ended. It is likely to be off, so nobody waits for a new one.
+func (od *onDemand) noteLost(k record.PublicKey) {
+	od.mu.Lock()
+	defer od.mu.Unlock()
+	maps.DeleteFunc(od.until, func(_ record.PublicKey, until time.Time) bool { return time.Since(until) > demandAgain })
+	od.until[k] = time.Now()
 }
 
 // leftOut returns the members that this host has not dialled because the network is large.
@@ -88,7 +110,11 @@ func (od *onDemand) leftOut() []record.PublicKey {
 	return od.undialled()
 }
 
+// undialled returns those, and the members whose turn has not come yet. In a small network all are dialled at once.
 func (od *onDemand) undialled() []record.PublicKey {
+	if len(od.sessions.sorted()) == 0 || len(od.replica.Rights().Members()) <= rushAbove {
+		return nil
+	}
 	return slices.DeleteFunc(slices.Clone(od.replica.Rights().Members()), func(k record.PublicKey) bool { return !od.isUndialled(k) })
 }
 
@@ -105,30 +131,27 @@ func (od *onDemand) dialReaders(members []record.PublicKey, entries []record.Out
 		}
 	}
 	for _, k := range readers {
-		time.AfterFunc(demandWait, od.dialer.Need(k.PeerID()))
+		od.dial(k)
 	}
 }
 
-// DialRest connects to the members that this host has left out because the network is large. It blocks for up to two seconds.
+// DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for up to two seconds.
 func (n *Node) DialRest(ctx context.Context) {
 	var all sync.WaitGroup
-	for _, k := range n.querier.onDemand.leftOut() {
-		all.Go(func() { n.querier.onDemand.connect(ctx, k) })
+	for _, k := range n.onDemand.undialled() {
+		all.Go(func() { n.onDemand.connect(ctx, k) })
 	}
 	all.Wait()
 }
 
-// Undialled returns the members that run, and were not connected to this host only because it had not dialled them: the network is
-// large, or many have just joined. It may block for connections and for a search.
+// Undialled is DialRest, and returns those of these members that run: they are connected now, to this host or to one of its peers.
 func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
-	if !n.life.hasBegun() || len(n.replica.Rights().Members()) <= rushAbove {
+	members := n.onDemand.undialled()
+	if len(members) == 0 {
 		return nil
 	}
-	undialled := n.querier.onDemand.undialled()
 	n.DialRest(ctx)
-	n.routes.forgetOld(undialled)
-	return slices.DeleteFunc(undialled, func(k record.PublicKey) bool {
-		_, err := n.querier.findRoute(ctx, k)
-		return err != nil
-	})
+	near := n.querier.search(ctx, func() []record.PublicKey { return members }, 1, searchWait).found
+	n.routes.add(near)
+	return slices.DeleteFunc(members, func(k record.PublicKey) bool { return near[k] == nil && !n.Connected(k) })
 }

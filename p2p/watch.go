@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -21,6 +22,8 @@ const (
 	// restingEvery is the same for the others; jittered. It has to stay below limits.Idle, after which they end the control stream.
 	restingEvery = 90 * time.Second
 	droppedFor   = 10 * time.Minute // how long a peer is remembered that was closed as silent
+	// A host that has got fewer reports of a silent peer sends one too: where connections are few, others may have got none.
+	enoughReports = 4
 )
 
 // watch finds dead connections, at a cost that hardly grows with the network.
@@ -67,16 +70,18 @@ func (w *watch) look(now time.Time) {
 	late := max(0, now.Sub(cmp.Or(w.looked, now))-hintEvery)
 	w.looked = now
 	var lost []record.PublicKey
+	mayBeCutOff := false
 	members, isNeighbour := w.ring()
 	for i, s := range members {
 		p := &s.pings
 		p.open = p.open && p.received == s.lastReceived.Load()
 		switch {
 		case p.open && w.isDead(s, now, late):
-			w.drop(s, now)
-			if isNeighbour(i) {
+			if isNeighbour(i) || s.reports.Load() < enoughReports {
 				lost = append(lost, s.key)
 			}
+			mayBeCutOff = mayBeCutOff || isNeighbour(i)
+			w.drop(s, now)
 		case s.pingIsDue(now, isNeighbour(i)):
 			s.notePing(now)
 			s.pingSignal.Notify()
@@ -87,7 +92,9 @@ func (w *watch) look(now time.Time) {
 	}
 	report := codec.EncodeKeys(lost)
 	for _, s := range members {
-		s.expectSign()
+		if mayBeCutOff {
+			s.expectSign()
+		}
 		s.tell(codec.FrameSilent, report)
 	}
 }
@@ -131,7 +138,7 @@ func (w *watch) isDead(s *session, now time.Time, late time.Duration) bool {
 func (w *watch) drop(s *session, now time.Time) {
 	maps.DeleteFunc(w.dropped, func(_ peer.ID, at time.Time) bool { return now.Sub(at) >= droppedFor })
 	w.dropped[s.id] = now
-	s.noteClosing("peer is silent, connection closed")
+	s.noteClosing("peer is silent, connection closed", slog.Duration("for", s.silentFor().Round(time.Second)))
 	s.touch() // once
 	go w.closePeer(s.id)
 }
@@ -141,6 +148,7 @@ func (w *watch) noteSilent(payload []byte) error {
 	keys, err := codec.ParseKeys(payload)
 	for _, k := range keys {
 		if s := w.sessions.member(k); s != nil {
+			s.reports.Add(1)
 			s.expectSign()
 		}
 	}

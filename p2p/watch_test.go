@@ -8,7 +8,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/testslow"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 	"syncagent/test/wire"
 )
@@ -125,5 +127,28 @@ func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
 	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time after that")
 	if !w.isDead(unanswered(slow+limits.Lull), now, 0) {
 		t.Error("a peer that hangs is never dropped")
+	}
+}
+
+func TestSilentPeerIsReportedUnlessManyHaveDoneSo(t *testing.T) {
+	for reports, want := range map[int]int{0: 1, enoughReports: 0} {
+		w := &watch{sessions: newSessionTable(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
+		_, policy := testMembers(t, neighbours+1)
+		for _, k := range policy.Keys {
+			w.sessions.add(newSession(k, member))
+		}
+		members, _ := w.ring()
+		silent := members[neighbours/2] // the one that is no neighbour
+		silent.lastReceived.Store(int64(uptime() - time.Hour))
+		silent.notePing(time.Now().Add(-time.Hour))
+		for range reports {
+			if err := w.noteSilent(codec.EncodeKeys([]record.PublicKey{silent.key})); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.look(time.Now())
+		if got := len(members[0].notes.take()); got != want {
+			t.Errorf("after %d reports it sends %d, want %d", reports, got, want)
+		}
 	}
 }

@@ -133,6 +133,7 @@ func isDenied(m *apiv1.Mirror, a *apiv1.Alarm) bool {
 
 // askHosts has the agent ask all members for their state, and exchange large packets with some.
 func askHosts(ctx context.Context, client *client.Client) []*apiv1.Host {
+	_, _ = client.Agent.Peers(ctx, connect.NewRequest(&apiv1.PeersRequest{})) // only so that it dials the members that it has left out
 	r, err := client.Fleet.Hosts(ctx, connect.NewRequest(&apiv1.HostsRequest{Echo: true}))
 	if err != nil {
 		return nil // an older agent

@@ -100,7 +100,10 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		q.lastLook(ctx, hosts)
 	}
 	if r.Msg.GetConnected() { // some may have gone meanwhile
-		hosts = q.connected(hosts, q.stillUndialled(ctx, undialled)...)
+		if !goal.reached() {
+			undialled = q.stillUndialled(ctx, undialled)
+		}
+		hosts = q.connected(hosts, undialled...)
 		goal.of = hosts
 	}
 	if othersUnknown && goal.reached() {
