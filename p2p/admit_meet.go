@@ -150,7 +150,7 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
-	early := m.delay < meetSilent || ad.rush.lasts()
+	early := m.delay < meetSilent || ad.rush.lasts() || ad.dialer.Busy()
 	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())

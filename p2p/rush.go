@@ -13,6 +13,10 @@ const (
 	rushWindow   = time.Minute
 	rushLull     = 150 * time.Millisecond // for each member: so long without a new one ends it
 	rushLullMost = 8 * time.Second
+
+	// The longer a rush goes on, the slower the bootstrap hosts admit. So its window grows by its length, and its lull to a part of that.
+	rushLongest  = 2 * time.Minute
+	rushLullPart = 4
 )
 
 // rush tells whether many hosts are joining at present. They all need the bootstrap hosts, and the digests of any two hosts differ
@@ -25,6 +29,7 @@ type rush struct {
 
 	mu      sync.Mutex
 	members int
+	began   time.Time // when that first rose after a lull
 	grown   time.Time // when that last rose
 	records int       // in the book, when many was computed
 	many    bool
@@ -36,6 +41,9 @@ func (r *rush) noteMembers() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if members > r.members {
+		if time.Since(r.grown) >= r.lull() {
+			r.began = time.Now()
+		}
 		r.grown = time.Now()
 		r.records = 0
 	}
@@ -49,12 +57,18 @@ func (r *rush) lasts() bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.members <= rushAbove || time.Since(r.grown) >= min(time.Duration(r.members)*rushLull, rushLullMost) {
+	if r.members <= rushAbove || time.Since(r.grown) >= r.lull() {
 		return false
 	}
 	if records := r.book.Len(); records != r.records {
 		r.records = records
-		r.many = r.book.SignedWithin(rushWindow) >= rushHosts
+		r.many = r.book.SignedWithin(rushWindow+r.length()) >= rushHosts
 	}
 	return r.many
+}
+
+func (r *rush) length() time.Duration { return min(r.grown.Sub(r.began), rushLongest) }
+
+func (r *rush) lull() time.Duration {
+	return min(time.Duration(r.members)*rushLull, max(rushLullMost, r.length()/rushLullPart))
 }

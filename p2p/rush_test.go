@@ -39,3 +39,27 @@ func TestRushTakesManyNewHosts(t *testing.T) {
 		})
 	}
 }
+
+func TestLongRushOutlastsAStall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 150)
+		all := policy.Keys
+		r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
+		for _, key := range keys[:rushHosts] { // later addresses do not spread in a rush
+			must(r.book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), nil, nil))
+		}
+		for i := range all {
+			policy.Keys = all[:i+1]
+			r.noteMembers()
+			time.Sleep(time.Second / 2)
+		}
+		time.Sleep(rushLullMost)
+		if !r.lasts() {
+			t.Error("a short stall has ended it")
+		}
+		time.Sleep(rushLongest / rushLullPart)
+		if r.lasts() {
+			t.Error("it does not end")
+		}
+	})
+}

@@ -111,6 +111,9 @@ func New(o Options) (*Dialer, error) {
 // Wake says that a peer may have to be dialled.
 func (d *Dialer) Wake() { d.wake.Notify() }
 
+// Busy reports whether the network is large, and new connections take long at present.
+func (d *Dialer) Busy() bool { return d.pace.load(time.Now()).busy && d.o.Book.Len() > pacedAbove }
+
 // Run dials the peers that should be connected and are not, until ctx ends.
 func (d *Dialer) Run(ctx context.Context) {
 	p := newPlan(d.o.Connections, d.o.Gate.RefusingSince)

@@ -1,10 +1,13 @@
 package dial
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/internal/peeraddr"
 )
 
 func TestG11_CutOfALargeNetworkEndsWithFewHandshakes(t *testing.T) {
@@ -87,5 +90,24 @@ func TestEndOfACutLeavesOlderFailures(t *testing.T) {
 	d.forgetOutage("answers")
 	if d.Failure("same site") != "" || d.Failure("firewalled") == "" {
 		t.Errorf("failures: %v", d.failures)
+	}
+}
+
+func TestBusyNetworkSparesFurtherBootstrapHosts(t *testing.T) {
+	target, err := peeraddr.ParseBootstrap("192.0.2.9:7424")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ busy, connected, want bool }{{true, true, false}, {true, false, true}, {false, true, true}} {
+		w := newWorld(connections)
+		w.plan.setMembers(w.members)
+		w.plan.load = load{gap: time.Second, busy: c.busy}
+		if c.connected {
+			w.connected[w.members[0].id] = true
+		}
+		due, _ := w.plan.begin([]peeraddr.Target{target}, w.connected, w.now)
+		if dialled := slices.ContainsFunc(due, func(a attempt) bool { return a.Addr != nil }); dialled != c.want {
+			t.Errorf("%+v: dialled is %t", c, dialled)
+		}
 	}
 }

@@ -38,6 +38,7 @@ type pace struct {
 type load struct {
 	gap     time.Duration // the least time between two attempts
 	slow    bool
+	busy    bool
 	wasBusy bool // within busyFor
 }
 
@@ -61,6 +62,7 @@ func (p *pace) load(now time.Time) load {
 	l := load{wasBusy: now.Sub(p.busy) < busyFor}
 	if now.Sub(p.at) < paceFor {
 		l.gap = min(time.Millisecond+gapFactor*max(0, p.took-idleTakes), maxGap)
+		l.busy = p.took >= busyFrom
 		l.slow = p.took >= slowFrom
 	}
 	return l

@@ -142,7 +142,7 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		case !a.state.began.IsZero():
 		case wait > 0:
 			next = min(next, wait)
-		case p.rush && a.Addr != nil && len(connected) > 0 && a.state.fails == 0: // the bootstrap hosts have enough to do
+		case len(connected) > 0 && p.sparesBootstrapHost(a):
 		case paced && (a.needed || a.Addr != nil):
 			due = append(due, a)
 		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)):
@@ -168,6 +168,15 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		due[i].blinds = a.state.blinds
 	}
 	return due, min(next, wait)
+}
+
+// sparesBootstrapHost reports whether a host that has a connection puts off an attempt: the bootstrap hosts have enough to do for those
+// that have none.
+func (p *plan) sparesBootstrapHost(a attempt) bool {
+	if a.Addr == nil || a.state.fails > 0 {
+		return false
+	}
+	return p.rush || p.busy && len(p.members) > pacedAbove && a.state.last.IsZero()
 }
 
 // admit is lanes.admit for a small network, and for a host that lacks connections.
