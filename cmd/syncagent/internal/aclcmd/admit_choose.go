@@ -72,7 +72,7 @@ func chooseLines(ctx context.Context, env *cli.Env, words []string, o admitOptio
 	return hosts, err
 }
 
-// candidates is what the names of a command mean at one moment.
+// candidates holds the hosts that the given names may refer to at present.
 type candidates struct {
 	waitingList
 	successions []succession
@@ -134,7 +134,7 @@ func disconnectedKeys(ctx context.Context, env *cli.Env) func(record.PublicKey) 
 	return func(key record.PublicKey) bool { return !running[key.String()] }
 }
 
-// named returns the hosts that wait with this name or key. A host that was installed anew may still be listed with its old key,
+// named returns the hosts that wait with this name or key. A reinstalled host may still be listed with its old key,
 // which is retired: without retired ones it is left out.
 func (l waitingList) named(name string, retired bool) (found []*apiv1.WaitingHost) {
 	for _, h := range l.hosts {
@@ -146,8 +146,8 @@ func (l waitingList) named(name string, retired bool) (found []*apiv1.WaitingHos
 	return found
 }
 
-// admitted reports whether a name or key belongs to a member. The host of one that is to be replaced may have been installed anew,
-// unless it runs.
+// admitted reports whether a name or key belongs to a member. With --replace, a member counts only while it runs:
+// otherwise its host may have been reinstalled.
 func (l waitingList) admitted(name string) bool {
 	key, err := l.policy.All.Find(name)
 	retired := slices.ContainsFunc(l.policy.File.Retired, func(r acl.Retired) bool { return r.Key == key })
