@@ -61,6 +61,10 @@ func (lookup Lookup) Resolve(ctx context.Context, a ma.Multiaddr) ([]ma.Multiadd
 	return addrs, nil
 }
 
+// dialledFor is how long the library keeps the addresses of an attempt. It must differ from peerstore.TempAddrTTL: shortly after a
+// connection has ended, the library drops all addresses with that lifetime, also those of the next attempt.
+const dialledFor = time.Minute
+
 // Connect dials a peer at these addresses. Each name is dialled when its lookup has ended, with the whole DialTimeout, and nothing
 // waits for a lookup: the library would look up all names first, within the time of the connection.
 func Connect(ctx context.Context, h host.Host, lookup Lookup, id peer.ID, addrs []ma.Multiaddr) error {
@@ -69,7 +73,8 @@ func Connect(ctx context.Context, h host.Host, lookup Lookup, id peer.ID, addrs 
 	dial := func(addrs []ma.Multiaddr) error {
 		ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 		defer cancel()
-		err := h.Connect(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
+		h.Peerstore().AddAddrs(id, addrs, dialledFor)
+		err := h.Connect(ctx, peer.AddrInfo{ID: id})
 		if err == nil {
 			connected()
 		}
