@@ -20,7 +20,7 @@ import (
 // restartWhenUnbound returns an error when the agent should be started again for that reason, and nil when ctx ends.
 func (r *running) restartWhenUnbound(ctx context.Context) error {
 	worked := workingDirs{}
-	for pause.For(ctx, time.Second) {
+	for pause.ForBeat(ctx, time.Second) {
 		list, _ := r.mirrors.Status()
 		own := list[:min(len(list), r.mirrors.Configured())] // services have sandboxes of their own
 		if dir := worked.unbound(own); dir != "" && !losesOnRestart(r.agent.alarms.List()) {

@@ -53,13 +53,11 @@ func (fe *fetcher) lineIsFull() bool { return fe.syncs.Full() || fe.entries.Full
 
 // run has the peers asked for entries: first those whose own blocks came by gossip just now, then all.
 func (fe *fetcher) run(ctx context.Context) {
-	tick := time.NewTicker(fetchEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-pause.Beat(fetchEvery):
 			if _, settled := fe.replica.View(); settled {
 				continue
 			}

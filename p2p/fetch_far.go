@@ -53,7 +53,7 @@ func (sk *seeker) run(ctx context.Context) {
 	sk.vain, sk.resting = rate.NewLimiter(rate.Every(vainEvery), vainAtOnce), map[record.PublicKey]time.Time{}
 	defer sk.dial(nil)
 	waited := false
-	for pause.For(ctx, fetchEvery) {
+	for pause.ForBeat(ctx, fetchEvery) {
 		h := sk.holders(sk.sessions.hasMember)
 		likely := slices.Concat(shuffled(h.Authors), shuffled(h.Readers))
 		mayConnect := sk.dial(likely)

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -35,6 +36,7 @@ func (br *broadcaster) joinTopic(ctx context.Context, h host.Host) (*pubsub.Topi
 	params.IDontWantMessageThreshold = smallMessage
 	// Messages are held for so many seconds for peers that missed them, up to 20 MB a second. Later a sync brings them.
 	params.HistoryLength, params.HistoryGossip = 3, 2
+	params.HeartbeatInitialDelay = pause.ToBeat(params.HeartbeatInterval)
 	ps, err := pubsub.NewGossipSub(ctx, h,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithMessageIdFn(messageID),

@@ -20,7 +20,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 	nextShown := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
 	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
-	for pause.For(ctx, hintEvery) {
+	for pause.ForBeat(ctx, hintEvery) {
 		now := time.Now()
 		n.sampleLines()
 		n.watch.look(now)

@@ -31,13 +31,6 @@ func ForGroup(group *sync.WaitGroup, d time.Duration) bool {
 	}
 }
 
-// Beat returns a channel that receives at the next multiple of d by the clock, so within d. It is for routine checks of which a process
-// may have hundreds: they share one wake-up, which costs more than the check.
-func Beat(d time.Duration) <-chan time.Time {
-	now := time.Now()
-	return time.After(now.Truncate(d).Add(d).Sub(now))
-}
-
 // Wake wakes the receiver of a channel of size one, now or later. It never blocks.
 func Wake(waiting chan<- struct{}) {
 	select {

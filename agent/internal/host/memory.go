@@ -65,7 +65,7 @@ func TidyMemory(ctx context.Context) error {
 		return nil
 	}
 	var t tidy
-	for pause.For(ctx, tidyInterval) {
+	for pause.ForBeat(ctx, tidyInterval) {
 		if t.due(allocated()) {
 			debug.FreeOSMemory()
 		}

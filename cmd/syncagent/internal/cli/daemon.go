@@ -10,6 +10,7 @@ import (
 
 	"syncagent/internal/children"
 	"syncagent/internal/logpipe"
+	"syncagent/internal/pause"
 	"syncagent/internal/printable"
 	"syncagent/internal/timerslack"
 )
@@ -21,6 +22,7 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 	if _, isFile := env.RawStderr.(*os.File); !isFile {
 		return
 	}
+	pause.ShiftBeats()
 	timerslack.Widen()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)

@@ -1,0 +1,28 @@
+package pause
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+)
+
+// A process may have hundreds of routine checks, and a wake-up costs more than a check. So they all run at *beats*: the multiples of
+// their period by the clock.
+
+var shift atomic.Int64 // a time.Duration
+
+// ShiftBeats moves the beats of this process by a random time, so that the hosts of a network do not all act at the same moment.
+func ShiftBeats() { shift.Store(int64(rand.N(time.Minute))) }
+
+// ToBeat returns the time until the next beat of the period d, which is at most d.
+func ToBeat(d time.Duration) time.Duration {
+	now := time.Now().Add(time.Duration(shift.Load()))
+	return now.Truncate(d).Add(d).Sub(now)
+}
+
+// Beat returns a channel that receives at the next beat.
+func Beat(d time.Duration) <-chan time.Time { return time.After(ToBeat(d)) }
+
+// ForBeat returns true at the next beat, or false as soon as ctx ends.
+func ForBeat(ctx context.Context, d time.Duration) bool { return For(ctx, ToBeat(d)) }
