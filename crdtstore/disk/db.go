@@ -29,8 +29,10 @@ type DB struct {
 	syncs    syncs
 	valueLog atomic.Bool // a value went to badger's value log and may not be synced
 	times    timestamps
-	merging  chan struct{} // holds an element while Reclaim merges tables, and for good once Close has begun
 	closed   chan struct{}
+
+	merging     chan struct{} // holds an element while Reclaim or tendMergers is at work, and for good once Close has begun
+	mergersRest bool          // guarded by merging
 
 	commits sync.Mutex
 	last    uint64 // timestamp of the last transaction
@@ -97,6 +99,7 @@ func openWith(dir string, memtable int64, log *slog.Logger) (*DB, error) {
 		return nil, errors.Join(fmt.Errorf("open store %s: %w", dir, err), db.Close())
 	}
 	db.times.end(db.last)
+	go db.tendMergers()
 	return db, nil
 }
 
@@ -240,6 +243,7 @@ func (db *DB) Reclaim(ctx context.Context) error {
 	merged := make(chan error, 1)
 	go func() {
 		defer func() { <-db.merging }()
+		db.mergersRest = false // Flatten ends by starting them
 		merged <- db.badger.Flatten(1)
 	}()
 	select {

@@ -22,6 +22,8 @@
 // Commit waits for other commits, and when memtables fill up faster than they become tables. Views never wait for a
 // commit. Open reads everything: 0.2 s for 400,000 small rows.
 //
+// One goroutine has badger merge tables only while there is work (mergers.go).
+//
 // # Large commits and damage
 //
 // A commit of more than 1.2 MB takes several transactions. Nobody reads them before the last one, and after a crash the next start

@@ -63,7 +63,12 @@ func TestMergeDropsNothingBehindDamage(t *testing.T) {
 	for name, with := range map[string][]byte{"a byte": []byte("x"), "the end of a block": bytes.Repeat([]byte{0x7f}, 4096)} {
 		db, want := openAndDamaged(t, with)
 		merged := make(chan struct{})
-		go func() { _ = db.badger.DropPrefix([]byte("row 003")); close(merged) }() // merges even two tables
+		db.merging <- struct{}{}
+		go func() {
+			_ = db.badger.DropPrefix([]byte("row 003")) // merges even two tables
+			<-db.merging
+			close(merged)
+		}()
 		select {
 		case <-merged:
 			t.Fatalf("%s: a merge may end", name)

@@ -43,7 +43,7 @@ func TestViewShowsItsMoment(t *testing.T) {
 		b.View().Close()
 		write(i + 1)
 	}
-	if err := b.badger.Flatten(1); err != nil {
+	if err := b.Reclaim(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	shows(old, "0")
@@ -57,7 +57,7 @@ func TestViewShowsItsMoment(t *testing.T) {
 			b.View().Close()
 			write(i)
 		}
-		if err := b.badger.Flatten(1); err != nil {
+		if err := b.Reclaim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		written += rounds
