@@ -279,10 +279,10 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 // reaches spread its record. If all did that, a join would cost the square of their number.
 func (ax *addrExchange) isNews(from peer.ID, last addrbook.Record) bool {
 	s := ax.sessions.of(from)
-	if hasMoved := last.Signed != nil; hasMoved || s == nil {
+	if hasMoved := last.Signed != nil; hasMoved {
 		return true
 	}
-	return !ax.rush.lasts() && (!s.further || s.peerStage() != firstsync.Synced)
+	return !ax.rush.lasts() && (s == nil || !s.further || s.peerStage() != firstsync.Synced)
 }
 
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.

@@ -120,7 +120,10 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 			}
 			select { // it is there and busy, and so are the others most likely
 			case <-time.After(joinBusy):
-				continue
+				if !ad.handshaker.crowded.Load() {
+					continue
+				}
+				o = <-outcomes // it has proved its key, and the next host would be no faster
 			case o = <-outcomes:
 			}
 		case o = <-outcomes:
@@ -149,7 +152,7 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 func (ad *admission) proofLoop(ctx context.Context) {
 	var next, stuckSince time.Time
 	report := ad.alarm.onChange(alarmcode.PeerUnknown)
-	for pause.For(ctx, offerEvery) {
+	for pause.ForBeat(ctx, offerEvery) {
 		var peers []*session
 		if len(ad.sessions.sorted()) == 0 {
 			peers = ad.sessions.all()
@@ -183,7 +186,7 @@ func (ad *admission) offerLoop(ctx context.Context) {
 	closed := map[peer.ID]bool{} // peers that talk to nobody now: they are paused, or stop
 	var untaken notTakenError    // why they do not take the invitation of this host, which takes itself for a member
 	reportRefused, reportUntaken := ad.alarm.onChange(alarmcode.Refused), ad.alarm.onChange(alarmcode.Invitation)
-	for pause.For(ctx, offerEvery) {
+	for pause.ForBeat(ctx, offerEvery) {
 		var refuse []string
 		for _, p := range ad.gate.refusing() {
 			isMember := ad.gate.role(p) == member
@@ -287,11 +290,11 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	asking, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
 	defer cancel()
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, hangUp, dialErr := ad.handshaker.connect(ctx, place)
+		s, hangUp, dialErr := ad.handshaker.connect(asking, place)
 		if dialErr != nil {
 			err = dialErr
 			continue
@@ -302,7 +305,7 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
 		}
-		err = ad.handshaker.asStranger(ctx, s)
+		err = ad.handshaker.asStranger(asking, s)
 		if err == nil && ad.gate.joining.Load() && ad.isMember() {
 			ad.connectTo(ctx, s)
 		}

@@ -98,6 +98,9 @@ func (fo *founder) run(ctx context.Context) {
 // spareBootstrapHosts leaves the other bootstrap hosts alone during the first sync. It brings their keys and addresses.
 func (fo *founder) spareBootstrapHosts(ctx context.Context) {
 	end := time.Now().Add(nethost.DialTimeout) // the sync may be stuck
+	if fo.handshaker.crowded.Load() {
+		end = time.Now().Add(handshakeTime)
+	}
 	for again := true; again && len(fo.sessions.sorted()) > 0; {
 		fo.gate.queued.Store(true)
 		wasNew := fo.stages.isNew()
@@ -119,14 +122,18 @@ func (fo *founder) shouldSurvey() bool {
 // asking would leave it none for any of them.
 func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	asked := time.Now()
-	answers := fo.survey(ctx)
+	answers, allBusy := fo.askOneIfCrowded(ctx)
+	if !allBusy {
+		answers = fo.survey(ctx, fo.gate.Bootstrap())
+		allBusy = len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
+	}
 	fo.last.Store(&answers)
 	took := time.Since(asked)
-	allBusy := len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
 	fo.gate.queued.Store(allBusy)
 	fo.dialer.Wake()
 	if allBusy {
 		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))
+		return
 	}
 	due := ctx.Err() == nil && time.Since(began) >= foundAfter
 	if due && fo.isCandidate() && fo.obstacle() == "" {
@@ -140,13 +147,22 @@ func (fo *founder) found() {
 	}
 }
 
-// survey meets the hosts at all bootstrap addresses.
-func (fo *founder) survey(ctx context.Context) (answers []answer) {
+// askOneIfCrowded meets the hosts at one bootstrap address if these hosts are slow. It reports whether that is enough for now: one
+// of them may have a network.
+func (fo *founder) askOneIfCrowded(ctx context.Context) (answers []answer, enough bool) {
+	targets := shuffled(fo.gate.Bootstrap())
+	if !fo.handshaker.crowded.Load() || len(targets) == 0 {
+		return nil, false
+	}
+	answers = fo.survey(ctx, targets[:1])
+	return answers, slices.ContainsFunc(answers, func(a answer) bool { return !fo.hasNoNetwork(a.id) })
+}
+
+// survey meets the hosts at some bootstrap addresses.
+func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answers []answer) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	ask := func(t peeraddr.Target, place string) {
-		ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
-		defer cancel()
 		var err error
 		id := fo.dialer.ConnectedAt(place)
 		if !fo.gate.IsMember(id) || !slices.Contains(fo.answers(), answer{t.Text, id}) { // one handshake tells it that it is sought
@@ -159,7 +175,7 @@ func (fo *founder) survey(ctx context.Context) (answers []answer) {
 		defer mu.Unlock()
 		answers = append(answers, answer{t.Text, id})
 	}
-	for _, t := range fo.gate.Bootstrap() {
+	for _, t := range targets {
 		asking.Go(func() {
 			places, _ := fo.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
 			for _, place := range places {

@@ -42,6 +42,8 @@ const (
 
 	maxMore  = 2 << 10
 	timeSize = 8
+
+	crowdedFrom = time.Second // until a host has proved its key
 )
 
 // errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
@@ -73,6 +75,7 @@ type handshaker struct {
 	reached     atomic.Int64 // see taken
 	refuserBase atomic.Pointer[time.Time]
 	sought      atomic.Bool // see isSought
+	crowded     atomic.Bool // the last handshake was slow, as it is when many new hosts ask at once
 }
 
 // taken returns how many connections for handshakes other hosts have taken so far.
@@ -94,10 +97,12 @@ func (h *handshaker) connect(ctx context.Context, place string) (s sec.SecureCon
 		}
 		return c, err
 	}}
+	began := time.Now()
 	s, err = noting.Secured(ctx, h.me.key, place, nethost.ProtoStranger)
 	if err != nil {
 		return nil, nil, err
 	}
+	h.crowded.Store(time.Since(began) >= crowdedFrom)
 	if s.RemotePeer() == h.me.id {
 		h.sought.Store(true)
 	}

@@ -92,7 +92,7 @@ func (m *meeting) due(now time.Time, members int, found peer.ID) bool {
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
 	report := ad.alarm.onChange(alarmcode.Invitation)
-	for pause.For(ctx, meetFirst) {
+	for pause.ForBeat(ctx, meetFirst) {
 		present := map[string]*meeting{}
 		var looking sync.WaitGroup
 		targets := ad.targetsToMeet()
@@ -150,7 +150,8 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
-	early := m.delay < meetSilent || ad.rush.lasts() || ad.dialer.Busy()
+	untried := t.Peer() == "" && !ad.dialer.HasTried(t)
+	early := m.delay < meetSilent || ad.rush.lasts() || ad.dialer.Busy() || untried
 	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())
@@ -188,7 +189,9 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 	if err != nil {
 		return "", err
 	}
-	s, hangUp, err := ad.handshaker.connect(ctx, place)
+	asking, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	defer cancel()
+	s, hangUp, err := ad.handshaker.connect(asking, place)
 	if err != nil {
 		return "", err
 	}
@@ -201,7 +204,7 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 		return id, err
 	}
 	wasMember := ad.gate.IsMember(id)
-	if err := ad.handshaker.asStranger(ctx, s); err != nil || !ad.gate.IsMember(id) {
+	if err := ad.handshaker.asStranger(asking, s); err != nil || !ad.gate.IsMember(id) {
 		return id, err
 	}
 	if !wasMember && !ad.handshaker.isNew() { // only now may it have the policy, without which it may take this host for a stranger

@@ -64,13 +64,14 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.dialer, err = dial.New(dial.Options{
 		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
 		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe, Rush: n.rush.lasts,
+		Members: func() int { return len(replica.Rights().Members()) },
 	})
 	if err != nil {
 		_ = n.host.Close()
 		return nil, err
 	}
 	n.closePeer = peerCloser(n.host.Network(), log)
-	n.watch = &watch{self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
+	n.watch = &watch{loaded: n.isLoaded, self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
 	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
 		replica: replica, rush: n.rush, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}

@@ -76,6 +76,13 @@ func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest
 	return searchAgain + sr.rest
 }
 
+// Near returns those of the members that are connected to this host or to one of its peers. A question to them needs no further search.
+func (n *Node) Near(ctx context.Context, members []record.PublicKey) []record.PublicKey {
+	found := n.querier.search(ctx, func() []record.PublicKey { return members }, 1, searchWait).found
+	n.routes.add(found)
+	return slices.DeleteFunc(slices.Clone(members), func(k record.PublicKey) bool { return found[k] == nil && !n.Connected(k) })
+}
+
 // search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
 // found the goals. Each member has so long to answer.
 func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, mostRelays int, wait time.Duration) *search {

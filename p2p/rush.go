@@ -13,6 +13,8 @@ const (
 	rushWindow   = time.Minute
 	rushLull     = 150 * time.Millisecond // for each member: so long without a new one ends it
 	rushLullMost = 8 * time.Second
+	rushRest     = 80 * time.Millisecond // for each member, see rest
+	rushRestMost = 8 * time.Second
 
 	// The longer a rush goes on, the slower the bootstrap hosts admit. So its window grows by its length, and its lull to a part of that.
 	rushLongest  = 2 * time.Minute
@@ -67,8 +69,18 @@ func (r *rush) lasts() bool {
 	return r.many
 }
 
+// rest returns the time between two syncs that only a hint asks for. The cost of one grows with the members.
+func (r *rush) rest() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(max(time.Duration(r.members)*rushRest, maxQuietWait), rushRestMost)
+}
+
 func (r *rush) length() time.Duration { return min(r.grown.Sub(r.began), rushLongest) }
 
 func (r *rush) lull() time.Duration {
 	return min(time.Duration(r.members)*rushLull, max(rushLullMost, r.length()/rushLullPart))
 }
+
+// isLoaded reports whether many hosts are joining, or new connections of a large network take long.
+func (n *Node) isLoaded() bool { return n.rush.lasts() || n.dialer.Busy() }

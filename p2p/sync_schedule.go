@@ -235,7 +235,7 @@ func (sy *syncer) restLeft() time.Duration {
 	if ended == nil || !sy.rush.lasts() {
 		return 0
 	}
-	return max(0, maxQuietWait-time.Since(*ended))
+	return max(0, sy.rush.rest()-time.Since(*ended))
 }
 
 // shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can

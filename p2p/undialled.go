@@ -151,7 +151,5 @@ func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
 		return nil
 	}
 	n.DialRest(ctx)
-	near := n.querier.search(ctx, func() []record.PublicKey { return members }, 1, searchWait).found
-	n.routes.add(near)
-	return slices.DeleteFunc(members, func(k record.PublicKey) bool { return near[k] == nil && !n.Connected(k) })
+	return n.Near(ctx, members)
 }

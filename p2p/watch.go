@@ -41,6 +41,7 @@ type watch struct {
 	sessions  *sessionTable
 	net       network.Network
 	closePeer func(peer.ID)
+	loaded    func() bool // see Node.isLoaded
 
 	looked  time.Time
 	dropped map[peer.ID]time.Time // when peers were last closed as silent
@@ -127,8 +128,9 @@ func (s *session) notePing(now time.Time) {
 // isDead judges a peer that has not answered a ping. This process has come late by some time, in which it may not have read the answer.
 func (w *watch) isDead(s *session, now time.Time, late time.Duration) bool {
 	patience := s.answersWithin() + late
-	// A peer that was dropped before, and whose kernel takes our packets, is slow. To connect again would make it slower.
-	if now.Sub(w.dropped[s.id]) < droppedFor && slices.ContainsFunc(w.net.ConnsToPeer(s.id), nethost.Delivered) {
+	// If its kernel takes our packets, it may only be slow. To connect again would make it slower.
+	maybeSlow := now.Sub(w.dropped[s.id]) < droppedFor || w.loaded()
+	if maybeSlow && slices.ContainsFunc(w.net.ConnsToPeer(s.id), nethost.Delivered) {
 		patience += limits.Lull
 	}
 	silent := min(s.silentFor(), limits.Silent+now.Sub(s.pings.since)+hintEvery/2) // or a millisecond would cost another look

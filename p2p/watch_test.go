@@ -110,7 +110,8 @@ func TestQuestionFindsADeadConnectionAtRest(t *testing.T) {
 // TestSlowPeerIsNotDroppedInALoop needs real sockets: the kernel says whether the peer takes our packets.
 func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
 	hs := cluster(t, 2)
-	w := &watch{net: hs[0].node.host.Network(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
+	loaded := false
+	w := &watch{loaded: func() bool { return loaded }, net: hs[0].node.host.Network(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
 	now := time.Now()
 	unanswered := func(d time.Duration) *session {
 		s := newSession(hs[1].self, member)
@@ -123,6 +124,9 @@ func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
 	if !w.isDead(unanswered(slow), now, 0) {
 		t.Fatal("a silent peer is not dropped the first time")
 	}
+	loaded = true
+	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time in a loaded network")
+	loaded = false
 	w.drop(unanswered(slow), now)
 	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time after that")
 	if !w.isDead(unanswered(slow+limits.Lull), now, 0) {
@@ -132,7 +136,7 @@ func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
 
 func TestSilentPeerIsReportedUnlessManyHaveDoneSo(t *testing.T) {
 	for reports, want := range map[int]int{0: 1, enoughReports: 0} {
-		w := &watch{sessions: newSessionTable(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
+		w := &watch{loaded: func() bool { return false }, sessions: newSessionTable(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
 		_, policy := testMembers(t, neighbours+1)
 		for _, k := range policy.Keys {
 			w.sessions.add(newSession(k, member))

@@ -63,6 +63,8 @@ type Options struct {
 	Book        *addrbook.Book
 	Connections int // members to stay connected to
 	Log         *slog.Logger
+	// Members returns how many members there are. A new host knows that before it has their addresses.
+	Members func() int
 	// Rush reports whether many hosts are joining at present.
 	Rush func() bool
 	// MayProbe reports whether bootstrap addresses without a peer ID are dialled at present.
@@ -112,7 +114,7 @@ func New(o Options) (*Dialer, error) {
 func (d *Dialer) Wake() { d.wake.Notify() }
 
 // Busy reports whether the network is large, and new connections take long at present.
-func (d *Dialer) Busy() bool { return d.pace.load(time.Now()).busy && d.o.Book.Len() > pacedAbove }
+func (d *Dialer) Busy() bool { return d.pace.load(time.Now()).busy && d.o.Members() > pacedAbove }
 
 // Run dials the peers that should be connected and are not, until ctx ends.
 func (d *Dialer) Run(ctx context.Context) {
@@ -137,7 +139,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.list(p)
 		case <-tick.C:
 			d.list(p)
-		case <-time.After(next):
+		case <-time.After(min(next, pause.ToBeat(lookEvery))):
 		}
 		if d.o.Gate.Paused() {
 			next = lookEvery
@@ -147,8 +149,12 @@ func (d *Dialer) Run(ctx context.Context) {
 		if len(bootstrap) > 0 && !d.o.MayProbe() {
 			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
 		}
-		p.load = d.pace.load(time.Now())
 		p.rush = d.o.Rush()
+		if p.rush {
+			d.pace.noteRush(time.Now())
+		}
+		p.load = d.pace.load(time.Now())
+		p.others = d.o.Members() - 1
 		var due []attempt
 		due, next = p.begin(bootstrap, d.connected(), time.Now())
 		for _, a := range due {
@@ -240,6 +246,14 @@ func (d *Dialer) BootstrapIsSelf() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !slices.ContainsFunc(targets, func(t peeraddr.Target) bool { return !d.own[t.Text] })
+}
+
+// HasTried reports whether an attempt at a bootstrap address has ended.
+func (d *Dialer) HasTried(t peeraddr.Target) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, tried := d.outcomes[t.Text]
+	return tried
 }
 
 // Unanswered returns a line for each bootstrap address at which no host has answered the last attempt.

@@ -82,7 +82,7 @@ func (ls *lanes) end(r result, now time.Time) {
 }
 
 func (p *plan) usesLanes(connected int) bool {
-	return len(p.members) > pacedAbove && connected >= enough
+	return p.size() > pacedAbove && connected >= enough
 }
 
 // laneGap returns the gap for lanes.admit.
@@ -91,10 +91,10 @@ func (p *plan) laneGap(connected int) time.Duration {
 	case p.wasBusy && p.isPartial() && connected >= plenty:
 		return busyGap
 	case p.rush:
-		return rushGap
+		return p.gapInRush(connected)
 	}
 	return p.gap
 }
 
 // isPartial reports whether the network has more members than a host dials.
-func (p *plan) isPartial() bool { return len(p.members) > p.connections }
+func (p *plan) isPartial() bool { return p.size() > p.connections }

@@ -20,7 +20,7 @@ const (
 	few           = 3
 	atOnceAtFirst = 4
 	atOnce        = 2
-	rushGap       = 12 * time.Second // below paceFor
+	rushGap       = 12 * time.Second
 )
 
 // pace spaces the attempts of a large network by how long connections take at present. When many hosts start together, handshakes would
@@ -31,7 +31,7 @@ type pace struct {
 	mu   sync.Mutex
 	took time.Duration // a moving average
 	at   time.Time     // of the last connection
-	busy time.Time     // when the average was last above busyFrom
+	busy time.Time     // when the average was last above busyFrom, or there was a rush
 }
 
 // load is what the last connections say about the network.
@@ -56,6 +56,15 @@ func (p *pace) note(took time.Duration, now time.Time) {
 	}
 }
 
+// noteRush counts the network as busy, and keeps the last figure fresh. A host makes hardly any connections in a rush, and must not
+// make them all at once after it.
+func (p *pace) noteRush(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.at = now
+	p.busy = now
+}
+
 func (p *pace) load(now time.Time) load {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,6 +77,19 @@ func (p *pace) load(now time.Time) load {
 	return l
 }
 
+// isPaced reports whether a host with so many connections begins its attempts one by one.
+func (p *plan) isPaced(connected int) bool {
+	loaded := p.gap > 0 || p.wasBusy && connected >= few
+	return p.rush || loaded && p.size() > pacedAbove
+}
+
+func (p *plan) gapInRush(connected int) time.Duration {
+	if p.isPartial() && connected >= few {
+		return busyGap
+	}
+	return rushGap
+}
+
 // untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.
 func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
 	gap, places := p.gap, atOnceAtFirst
@@ -75,7 +97,7 @@ func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
 		places = atOnce
 	}
 	if p.rush && connected > 0 {
-		gap = rushGap
+		gap = p.gapInRush(connected)
 	}
 	for _, st := range p.states {
 		if !st.began.IsZero() && !st.stalled(now) && !st.seemsOff(now) {

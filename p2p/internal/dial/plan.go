@@ -35,6 +35,9 @@ const (
 	enough         = 10
 	newMemberFirst = 10 * time.Second
 
+	// After a rush, the hosts of a large network reach each bootstrap host with about this gap. All at once would make it deaf for a minute.
+	bootstrapGap = 500 * time.Millisecond
+
 	newsAfter = 10 * time.Second // of an outage: hosts that start together do not answer at once
 
 	// Each spare member that failed rests spareStep longer than the one before it. So a thousand dead ones cost four attempts a second.
@@ -59,6 +62,7 @@ type plan struct {
 
 	load
 	lanes     lanes
+	others    int       // see size
 	rush      bool      // see Options.Rush
 	lastPaced time.Time // when the last attempt began that had waited in the queue
 }
@@ -129,12 +133,15 @@ func (p *plan) setMembers(all []member) {
 	slices.SortStableFunc(p.spare, recentFirst)
 }
 
+// size returns the number of other members, also of those whose addresses have not come yet.
+func (p *plan) size() int { return max(len(p.members), p.others) }
+
 // begin returns the attempts to begin now, and when to ask again at the latest. end has to follow for each attempt.
 func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
 	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
 	next = lookEvery
 	inLanes := p.usesLanes(len(connected))
-	paced := inLanes || p.rush || p.gap > 0 && len(p.members) > pacedAbove
+	paced := inLanes || p.isPaced(len(connected))
 	var queue []attempt
 	p.wanted(bootstrap, connected, now, func(a attempt, rest time.Duration) {
 		wait := a.state.due(p.refusingSince(a.Peer()), rest).Sub(now)
@@ -143,6 +150,9 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		case wait > 0:
 			next = min(next, wait)
 		case len(connected) > 0 && p.sparesBootstrapHost(a):
+			if p.isPartial() && a.state.last.IsZero() {
+				a.state.next = now.Add(rand.N(time.Duration(p.size()) * bootstrapGap))
+			}
 		case paced && (a.needed || a.Addr != nil):
 			due = append(due, a)
 		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)):
@@ -151,7 +161,7 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 			queue = append(queue, a)
 		}
 	})
-	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.next.Compare(b.state.next) })
+	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.turn().Compare(b.state.turn()) })
 	var wait time.Duration
 	if inLanes {
 		queue, wait = p.lanes.admit(queue, p.laneGap(len(connected)), now)
@@ -176,7 +186,7 @@ func (p *plan) sparesBootstrapHost(a attempt) bool {
 	if a.Addr == nil || a.state.fails > 0 {
 		return false
 	}
-	return p.rush || p.busy && len(p.members) > pacedAbove && a.state.last.IsZero()
+	return p.rush || p.busy && p.size() > pacedAbove && a.state.last.IsZero()
 }
 
 // admit is lanes.admit for a small network, and for a host that lacks connections.
@@ -322,6 +332,15 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 // redialAfter returns the back-off: full jitter up to a bound that doubles from redialMin to redialMax. It never ends.
 func redialAfter(bound time.Duration) (delay, next time.Duration) {
 	return rand.N(bound) + time.Millisecond, min(bound*2, redialMax)
+}
+
+// turn orders the attempts that are due. First attempts keep their random order: if the member that is known longest went first, all
+// hosts would dial the same.
+func (st *state) turn() time.Time {
+	if st.last.IsZero() {
+		return time.Time{}
+	}
+	return st.next
 }
 
 func (st *state) stalled(now time.Time) bool {
