@@ -39,12 +39,11 @@ func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) 
 
 func (n ownNetwork) connected() []*apiv1.Peer { return peerMessages(n.ConnectedPeers()) }
 
-// forReplication returns the peers for alarm.Replication. That needs the whole list only for the message of an alarm.
+// forReplication returns the peers for alarm.Replication. That needs the absent ones only to say why this host is isolated.
 func (n ownNetwork) forReplication() []p2p.PeerStatus {
 	connected := n.ConnectedPeers()
-	isEqual := func(p p2p.PeerStatus) bool { return p.Member && p.Equal }
-	isAhead := func(p p2p.PeerStatus) bool { return p.Lag > 0 }
-	if slices.ContainsFunc(connected, isEqual) && !slices.ContainsFunc(connected, isAhead) {
+	works := func(p p2p.PeerStatus) bool { return p.Member && (p.Equal || !p.LastSync.IsZero()) }
+	if slices.ContainsFunc(connected, works) {
 		return connected
 	}
 	return n.Node.Peers()

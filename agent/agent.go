@@ -204,7 +204,7 @@ func (r *running) open() error {
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
 		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report, Ask: r.node.Ask, Paused: r.node.Paused,
-		Poll: a.options.Poll, Hearing: r.node,
+		Connected: r.node.ConnectedPeers, Near: r.node.Near, Poll: a.options.Poll, Hearing: r.node,
 	})
 	if err != nil {
 		return err
@@ -455,7 +455,7 @@ func (r *running) disk() alarm.Disk {
 
 // repeat looks until ctx ends.
 func repeat(ctx context.Context, interval time.Duration, look func(now time.Time)) error {
-	for pause.For(ctx, interval) {
+	for pause.ForBeat(ctx, interval) {
 		look(time.Now())
 	}
 	return nil

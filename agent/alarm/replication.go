@@ -40,11 +40,11 @@ type Replication struct {
 
 	blocks, values stall.Timer
 	looked         time.Time
-	reached        time.Time // when a member last had a connection that worked, or there was none to reach
-	connected      time.Time // when one last had any connection
-	crawled        bool      // part of a frame arrived before the last look
-	missing        int       // at the last look
-	from           []string  // the peers that blocks is about
+	reached        time.Time        // when a member last had a connection that worked, or there was none to reach
+	connected      time.Time        // when one last had any connection
+	crawled        bool             // part of a frame arrived before the last look
+	missing        int              // at the last look
+	from           []p2p.PeerStatus // the peers that blocks is about
 }
 
 // Arrived notes that a sync or a fetch has brought something new. Gossip does not count: small writes may pass where large ones do not.
@@ -87,7 +87,7 @@ func (g *Replication) lookAtBlocks(connected []p2p.PeerStatus, now time.Time) {
 		g.blocks.End()
 		return
 	}
-	g.from = namesOf(from)
+	g.from = from
 	g.blocks.Begin()
 	if slices.ContainsFunc(from, func(p p2p.PeerStatus) bool { return p.LastSync.After(g.looked) }) {
 		g.blocks.Step()
@@ -134,7 +134,7 @@ func (g *Replication) isolation(members []p2p.PeerStatus, now time.Time) string 
 func (g *Replication) stall() string {
 	switch {
 	case g.blocks.Stalled():
-		return fmt.Sprintf("this host differs from %s, and no sync has made progress for %s", strings.Join(g.from, ", "), stall.Limit)
+		return fmt.Sprintf("this host differs from %s, and no sync has made progress for %s", strings.Join(namesOf(g.from), ", "), stall.Limit)
 	case g.values.Stalled():
 		return fmt.Sprintf("this host lacks %s, and none has arrived for %s", api.Counted(g.missing, "value"), stall.Limit)
 	}
@@ -152,11 +152,12 @@ func (g *Replication) set(code, message string, unless []string) {
 func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Peer.String()) }
 
 func namesOf(peers []p2p.PeerStatus) (names []string) {
-	for _, p := range peers[:min(len(peers), namedPeers)] {
+	for _, p := range peers {
 		names = append(names, nameOf(p))
 	}
+	slices.Sort(names)
 	if len(peers) > namedPeers {
-		names = append(names, fmt.Sprintf("%d more", len(peers)-namedPeers))
+		names = append(names[:namedPeers], fmt.Sprintf("%d more", len(peers)-namedPeers))
 	}
 	return names
 }

@@ -53,6 +53,10 @@ type Options struct {
 	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
 	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
 
+	// These make waves cheaper in a large network. They may be nil.
+	Connected func() []p2p.PeerStatus
+	Near      func(ctx context.Context, members []record.PublicKey) []record.PublicKey
+
 	Hearing Hearing // for templates; may be nil
 
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
@@ -196,7 +200,7 @@ func (s *Set) Run(ctx context.Context) error {
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
 	} {
 		all.Go(func() error {
-			for pause.For(ctx, look.every) {
+			for pause.ForBeat(ctx, look.every) {
 				look.do()
 			}
 			return nil

@@ -352,7 +352,12 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
 	var members, connected []wave.ID
 	rights := g.Store.Policy()
-	for _, p := range g.Peers() {
+	peers := g.Peers
+	asksNobody := change == "" && g.aside != nil // a second gate also asks about its holds
+	if asksNobody && g.Connected != nil {
+		peers = g.Connected
+	}
+	for _, p := range peers() {
 		id := g.place(p.Peer)
 		hosts[id] = p
 		if p.Member && p.Connected {

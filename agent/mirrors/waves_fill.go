@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -42,7 +43,8 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	var answers, ofFailing [][]mirror.Planned
 	var unsaid bool
 	var mu sync.Mutex
-	for _, some := range fillRounds(hosts) {
+	began := time.Now()
+	for _, some := range g.fillRounds(ctx, hosts) {
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
@@ -64,7 +66,8 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 			})
 		}
 		all.Wait()
-		if len(answers) >= fillWitnesses {
+		slow := time.Since(began) >= wavesAsked // more questions would make the others slower still
+		if len(answers) >= fillWitnesses || len(answers) > 0 && slow {
 			break
 		}
 	}
@@ -84,28 +87,41 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 }
 
 // fillRounds divides hosts, the last step first, into those that are asked together. A new host of a large network has few connections
-// yet, and questions through relays would all load its bootstrap hosts. So it begins with the connected hosts of the later half, and
-// adds only as many others as it needs.
-func fillRounds(hosts []p2p.PeerStatus) (rounds [][]p2p.PeerStatus) {
+// yet, and its searches and questions through relays would all load its bootstrap hosts. So it begins with the nearest hosts of the later
+// half, and adds only as many others as it needs.
+func (n *waveNetwork) fillRounds(ctx context.Context, hosts []p2p.PeerStatus) (rounds [][]p2p.PeerStatus) {
 	const most = atOnce / 2
 	if len(hosts) <= most {
 		return [][]p2p.PeerStatus{hosts}
 	}
-	var near, others []p2p.PeerStatus
-	for i, h := range hosts {
-		if h.Connected && i < len(hosts)/2 {
-			near = append(near, h)
-		} else {
-			others = append(others, h)
-		}
-	}
-	left := slices.Concat(near, others)
-	for size := max(len(near), fillWitnesses); len(left) > 0; size++ {
-		n := min(size, most, len(left))
-		rounds = append(rounds, left[:n])
-		left = left[n:]
+	left := slices.Clone(hosts)
+	n.sortNearestFirst(ctx, left[:len(left)/2])
+	for size := fillWitnesses; len(left) > 0; size++ {
+		count := min(size, most, len(left))
+		rounds = append(rounds, left[:count])
+		left = left[count:]
 	}
 	return rounds
+}
+
+// sortNearestFirst puts the connected hosts first. If they are too few, it asks which hosts are behind one relay, and puts those next.
+func (n *waveNetwork) sortNearestFirst(ctx context.Context, hosts []p2p.PeerStatus) {
+	const connected, behindOneRelay = 2, 1
+	nearness := map[record.PublicKey]int{}
+	var others []record.PublicKey
+	for _, h := range hosts {
+		if h.Connected {
+			nearness[h.Peer] = connected
+		} else {
+			others = append(others, h.Peer)
+		}
+	}
+	if len(nearness) < fillWitnesses && n.Near != nil {
+		for _, k := range n.Near(ctx, others) {
+			nearness[k] = behindOneRelay
+		}
+	}
+	slices.SortStableFunc(hosts, func(a, b p2p.PeerStatus) int { return nearness[b.Peer] - nearness[a.Peer] })
 }
 
 // stopIn says which member has stopped a change by an answer to a fill; empty: none.

@@ -1,11 +1,20 @@
 package mirrors
 
 import (
+	"context"
+	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/p2p"
+	"syncagent/sync/wave"
 )
 
 func TestFirstFillAsksFewHostsThroughRelays(t *testing.T) {
@@ -13,11 +22,38 @@ func TestFirstFillAsksFewHostsThroughRelays(t *testing.T) {
 	for i := range hosts {
 		hosts[i] = p2p.PeerStatus{Peer: record.PublicKey{byte(i)}, Connected: i == 40 || i == 99} // the last one takes changes first
 	}
-	rounds := fillRounds(hosts)
-	if want := []p2p.PeerStatus{hosts[40], hosts[0], hosts[1]}; !slices.Equal(rounds[0], want) {
+	near := func(context.Context, []record.PublicKey) []record.PublicKey { return []record.PublicKey{{30}, {98}} }
+	network := &waveNetwork{Options: Options{Near: near}}
+	rounds := network.fillRounds(t.Context(), hosts)
+	if want := []p2p.PeerStatus{hosts[40], hosts[30], hosts[0]}; !slices.Equal(rounds[0], want) {
 		t.Errorf("first round: %v", rounds[0])
 	}
 	if asked := slices.Concat(rounds...); len(asked) != len(hosts) {
 		t.Errorf("%d hosts are asked in the end", len(asked))
+	}
+}
+
+func TestFirstFillAsksNoMoreHostsThanNeededWhileTheyAreSlow(t *testing.T) {
+	for answering, want := range map[int64]int64{1: fillWitnesses, 0: 100} {
+		bubble.Test(t, func(t *testing.T) {
+			w := worldOf(t, 1, nil)
+			var asked atomic.Int64
+			o := Options{Store: staging.Store{Store: w.store}, Log: quiet()}
+			o.Peers = func() []p2p.PeerStatus {
+				return slices.Repeat([]p2p.PeerStatus{{Peer: record.KeyOf(simKey("operator")), Member: true}}, 100)
+			}
+			o.Ask = func(ctx context.Context, _ record.PublicKey, _ []byte) ([]byte, error) {
+				if asked.Add(1) <= answering {
+					return proto.Marshal(&apiv1.HostReport{Wave: &apiv1.WaveAnswer{Kind: apiv1.WaveAnswer_KIND_WELL}})
+				}
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			gate := newWaves(o, filepath.Join(t.TempDir(), "waves")).newGate("", waveSettings{Steps: wave.Steps{"1", "all"}})
+			_, known, err := gate.running(t.Context(), []string{"/app"})
+			if err != nil || known != (answering > 0) || asked.Load() != want {
+				t.Errorf("%d hosts answer: %d were asked, known is %t, error %v", answering, asked.Load(), known, err)
+			}
+		})
 	}
 }
