@@ -151,7 +151,8 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
 	untried := t.Peer() == "" && !ad.dialer.HasTried(t)
-	early := m.delay < meetSilent || ad.rush.lasts() || ad.dialer.Busy() || untried
+	loaded := ad.rush.lasts() || ad.dialer.Busy()
+	early := m.delay < meetSilent || loaded || untried
 	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())

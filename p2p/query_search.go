@@ -76,7 +76,7 @@ func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest
 	return searchAgain + sr.rest
 }
 
-// Near returns those of the members that are connected to this host or to one of its peers. A question to them needs no further search.
+// Near picks the members that this host reaches directly or through one relay. It remembers the relays for later questions.
 func (n *Node) Near(ctx context.Context, members []record.PublicKey) []record.PublicKey {
 	found := n.querier.search(ctx, func() []record.PublicKey { return members }, 1, searchWait).found
 	n.routes.add(found)

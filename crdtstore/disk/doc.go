@@ -22,7 +22,7 @@
 // Commit waits for other commits, and when memtables fill up faster than they become tables. Views never wait for a
 // commit. Open reads everything: 0.2 s for 400,000 small rows.
 //
-// One goroutine has badger merge tables only while there is work (mergers.go).
+// One goroutine stops the mergers of badger while they have no work (mergers.go).
 //
 // # Large commits and damage
 //

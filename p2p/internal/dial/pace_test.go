@@ -85,3 +85,20 @@ func TestHostsReachABootstrapHostInTurnAfterARush(t *testing.T) {
 		t.Errorf("%d hosts dial it within a second", atOnce)
 	}
 }
+
+func TestG11_HostThatLosesItsLastConnectionInARushDialsABootstrapHost(t *testing.T) {
+	target, err := peeraddr.ParseBootstrap("192.0.2.9:7424")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(0)
+	w.plan.others = 100
+	w.plan.rush = true
+	w.connected["first bootstrap host"] = true
+	for want := range 2 {
+		if due, _ := w.plan.begin([]peeraddr.Target{target}, w.connected, w.now); len(due) != want {
+			t.Errorf("%d attempts with %d connections, want %d", len(due), len(w.connected), want)
+		}
+		clear(w.connected)
+	}
+}

@@ -35,7 +35,7 @@ const (
 	enough         = 10
 	newMemberFirst = 10 * time.Second
 
-	// After a rush, the hosts of a large network reach each bootstrap host with about this gap. All at once would make it deaf for a minute.
+	// After a rush, a bootstrap host of a large network is dialled about this often. All hosts at once would overload it.
 	bootstrapGap = 500 * time.Millisecond
 
 	newsAfter = 10 * time.Second // of an outage: hosts that start together do not answer at once
@@ -83,6 +83,7 @@ type state struct {
 	backoff time.Duration
 	last    time.Time // end of the last attempt
 	next    time.Time
+	spared  time.Time // a host that has a connection does not dial this bootstrap address before then
 	outage
 }
 
@@ -133,7 +134,7 @@ func (p *plan) setMembers(all []member) {
 	slices.SortStableFunc(p.spare, recentFirst)
 }
 
-// size returns the number of other members, also of those whose addresses have not come yet.
+// size returns the number of other members, with or without a known address.
 func (p *plan) size() int { return max(len(p.members), p.others) }
 
 // begin returns the attempts to begin now, and when to ask again at the latest. end has to follow for each attempt.
@@ -149,9 +150,10 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		case !a.state.began.IsZero():
 		case wait > 0:
 			next = min(next, wait)
+		case len(connected) > 0 && now.Before(a.state.spared):
 		case len(connected) > 0 && p.sparesBootstrapHost(a):
 			if p.isPartial() && a.state.last.IsZero() {
-				a.state.next = now.Add(rand.N(time.Duration(p.size()) * bootstrapGap))
+				a.state.spared = now.Add(rand.N(time.Duration(p.size()) * bootstrapGap))
 			}
 		case paced && (a.needed || a.Addr != nil):
 			due = append(due, a)
@@ -186,7 +188,9 @@ func (p *plan) sparesBootstrapHost(a attempt) bool {
 	if a.Addr == nil || a.state.fails > 0 {
 		return false
 	}
-	return p.rush || p.busy && p.size() > pacedAbove && a.state.last.IsZero()
+	overloaded := p.busy && p.size() > pacedAbove
+	untried := a.state.last.IsZero()
+	return p.rush || overloaded && untried
 }
 
 // admit is lanes.admit for a small network, and for a host that lacks connections.

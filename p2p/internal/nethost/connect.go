@@ -61,8 +61,8 @@ func (lookup Lookup) Resolve(ctx context.Context, a ma.Multiaddr) ([]ma.Multiadd
 	return addrs, nil
 }
 
-// dialledFor is how long the library keeps the addresses of an attempt. It must differ from peerstore.TempAddrTTL: shortly after a
-// connection has ended, the library drops all addresses with that lifetime, also those of the next attempt.
+// dialledFor is how long the library keeps the addresses of an attempt. It must differ from peerstore.TempAddrTTL. The library drops such
+// addresses shortly after a connection ends, even if a new attempt has just added them.
 const dialledFor = time.Minute
 
 // Connect dials a peer at these addresses. Each name is dialled when its lookup has ended, with the whole DialTimeout, and nothing
