@@ -64,6 +64,9 @@ func unknownCommand(cmd *cobra.Command, words []string) (f *api.Error, like bool
 		return nil, false
 	}
 	word := words[0]
+	if word == "" {
+		return Usagef("the word after `%s` is empty", cmd.CommandPath()).WithHint("remove it, or check that your shell variable is set"), false
+	}
 	f = Usagef("unknown command %q", strings.TrimSpace(cmd.CommandPath()+" "+word))
 	if typesetFlag(word) {
 		return f.WithHint(typesetHint), false
