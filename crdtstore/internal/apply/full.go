@@ -51,7 +51,7 @@ func (l *Loop) diskIsFull() bool {
 		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: writes and data from other agents "+
 			"are refused; check quotas, permissions and the limit of open files", free>>20))
 	default:
-		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("%d MiB free, %d MiB are kept in reserve: writes and data from other agents are refused; "+
+		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("free space fell to %d MiB, and %d MiB are kept in reserve: writes and data from other agents are refused; "+
 			"free some space or lower store.min_free", free>>20, l.MinFree>>20))
 	}
 	return full
