@@ -33,7 +33,8 @@ const (
 	joinAgain      = time.Minute            // and then
 	joinHandshakes = 8                      // so many are to have it: others at the bootstrap addresses may be no members either
 	joinStagger    = 500 * time.Millisecond // after that, an address that does not answer stops holding up the next one
-	joinBusy       = 5 * time.Second        // the same for one that takes the connection
+	joinBusy       = 5 * time.Second        // the same for one that takes the connection, unless another is idle
+	joinGreeting   = 100 * time.Millisecond // a host that greets within this time is idle, and near
 	offerRetry     = time.Minute            // how often a peer that still refuses is asked again
 	offerEvery     = time.Second            // how often hosts that refuse are looked for
 	unprovenAfter  = 20 * time.Second       // connected to no member but to another peer, then that is reported
@@ -118,7 +119,11 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 			if ad.handshaker.taken() == taken {
 				continue
 			}
-			select { // it is there and busy, and so are the others most likely
+			if i := ad.findIdle(ctx, targets); i >= 0 { // the last one is far away, or hangs
+				targets[0], targets[i] = targets[i], targets[0]
+				continue
+			}
+			select { // all are busy
 			case <-time.After(joinBusy):
 				if !ad.handshaker.crowded.Load() {
 					continue
@@ -145,6 +150,25 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 		}
 	}
 	return next, refusal
+}
+
+// findIdle returns the index of an address whose host greets at once. It returns -1 if there is none, or this host needs none any more.
+func (ad *admission) findIdle(ctx context.Context, targets []peeraddr.Target) int {
+	if ad.isMember() {
+		return -1
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinGreeting)
+	defer cancel()
+	greets := make([]bool, min(len(targets), joinHandshakes))
+	var asking sync.WaitGroup
+	for i := range greets {
+		asking.Go(func() {
+			places, _ := ad.dialer.Resolve(ctx, targets[i].Addr) // the dialer reports a name that is not found
+			greets[i] = len(places) > 0 && ad.handshaker.tcp.Greets(ctx, places[0])
+		})
+	}
+	asking.Wait()
+	return slices.Index(greets, true)
 }
 
 // proofLoop asks bootstrap peers to prove that they are members, as long as this host is connected to no other. They may have come by

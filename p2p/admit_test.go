@@ -1,7 +1,10 @@
 package p2p
 
 import (
+	"context"
+	"fmt"
 	"io"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -238,4 +241,73 @@ func TestAdmissionEndsTheAlarmOfAnInvitation(t *testing.T) {
 		eventually(t, func() bool { return host.Rights().Member(host.self) }, "it is admitted")
 		eventuallyIn(t, 5*joinRetry, func() bool { return !raised.Load() }, "the alarm ends")
 	})
+}
+
+// slowConn is a connection on which each read takes a time.
+type slowConn struct {
+	net.Conn
+	delay time.Duration
+}
+
+func (c slowConn) Read(b []byte) (int, error) {
+	time.Sleep(c.delay)
+	return c.Conn.Read(b)
+}
+
+// The address that is asked first leads to the host that hangs or is slow, whichever it is.
+func TestJoinTurnsToAnIdleBootstrapHost(t *testing.T) {
+	const slow = 3 * joinGreeting
+	for name, c := range map[string]struct {
+		hangs        bool
+		first, other time.Duration
+		admittedBy   int
+	}{
+		"one hangs":    {hangs: true, admittedBy: 1},
+		"one is far":   {first: slow, admittedBy: 1},
+		"all are busy": {first: slow, other: slow, admittedBy: 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				tcp, addrs := machine(t)
+				o := Options{Key: testKey(t), Network: testNetwork, Listen: addrs, ListenTCP: tcp.Listen}
+				var members []*fakeReplica
+				for i := range 2 {
+					keys, policy := testMembers(t, 1)
+					members = append(members, newFake(keys[0], policy))
+					o.Bootstrap = append(o.Bootstrap, hostPortOf(t, start(t, fmt.Sprint("n", i), members[i], Options{})))
+				}
+				var dials atomic.Int64
+				o.DialTCP = func(ctx context.Context, _ string) (net.Conn, error) {
+					place, delay := o.Bootstrap[1], c.other
+					if dials.Add(1) == 1 {
+						if c.hangs {
+							mute, _ := net.Pipe()
+							return mute, nil
+						}
+						place, delay = o.Bootstrap[0], c.first
+					}
+					conn, err := tcp.Dial(ctx, place)
+					return slowConn{conn, delay}, err
+				}
+				n := must(New(o)) // it does not run, so it makes only the handshakes of the test
+				defer n.Close()
+				invited := newFake(o.Key, &fakePolicy{})
+				invited.first = []byte("invited")
+				n.replica.Replica = invited
+				began := time.Now()
+				n.admission.join(t.Context())
+				for i, m := range members {
+					if got := m.Rights().Member(record.KeyOf(o.Key)); got != (i == c.admittedBy) {
+						t.Errorf("admitted by n%d: %t", i, got)
+					}
+				}
+				if got := dials.Load(); c.other > 0 && got != 2 {
+					t.Errorf("%d connections to busy hosts, want one handshake and one greeting", got)
+				}
+				if took := time.Since(began); c.other == 0 && took > 2*joinStagger {
+					t.Errorf("the join took %v of virtual time", took)
+				}
+			})
+		})
+	}
 }

@@ -97,6 +97,8 @@ func (t TCP) secured(ctx context.Context, key crypto.PrivKey, to string, proto p
 	if err := endWith(ctx, c); err != nil {
 		return nil, err
 	}
+	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) })
+	defer stop()
 	if err := mss.SelectProtoOrFail(proto, c); err != nil {
 		return nil, fmt.Errorf("no libp2p answer at %s: %w", to, err)
 	}
@@ -105,6 +107,20 @@ func (t TCP) secured(ctx context.Context, key crypto.PrivKey, to string, proto p
 		return nil, err
 	}
 	return s, endWith(ctx, c)
+}
+
+// Greets reports whether the host at host:port sends its first byte before ctx's deadline. That costs it no handshake.
+func (t TCP) Greets(ctx context.Context, to string) bool {
+	c, err := t.DialContext(ctx, "tcp", to)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	if endWith(ctx, c) != nil {
+		return false
+	}
+	_, err = c.Read(make([]byte, 1))
+	return err == nil
 }
 
 // endWith has a connection end with ctx's deadline, which must be there. The handshake of noise takes away what was set before it.
