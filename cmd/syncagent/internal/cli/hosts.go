@@ -72,17 +72,19 @@ func onlyBeginsLike(p *apiv1.Peer, word string) bool {
 }
 
 // PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or
-// no.
-func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, versions bool) {
+// no. A host that has reached the stage upTo was not followed any further, so what it lacked then is unknown.
+func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, upTo apiv1.Stage, versions bool) {
 	head, rows := []string{"HOST", "STORED", "MIRRORED", "TRIGGERED", "PROBLEM"}, [][]string{}
 	if versions {
 		head = slices.Insert(head, 1, "VERSION")
 	}
 	alarms := env.alarmsOfLacking(ctx, hosts)
 	for _, h := range hosts {
-		count := func(n int64) string {
+		count := func(stage apiv1.Stage, n int64) string {
 			switch {
 			case h.GetStage() == 0 && h.GetVersion() == "" && h.GetError() != "":
+				return "?"
+			case stage > upTo && h.GetStage() >= upTo && n < h.GetPaths():
 				return "?"
 			case h.GetPaths() > 1:
 				return fmt.Sprintf("%d of %d", n, h.GetPaths())
@@ -91,7 +93,13 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 			}
 			return "no"
 		}
-		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), cmp.Or(h.GetError(), h.GetWaiting(), alarms[h.GetPeerId()])}
+		row := []string{
+			h.GetName(),
+			count(apiv1.Stage_STAGE_STORED, h.GetStored()),
+			count(apiv1.Stage_STAGE_MIRRORED, h.GetMirrored()),
+			count(apiv1.Stage_STAGE_TRIGGERED, h.GetTriggered()),
+			cmp.Or(h.GetError(), h.GetWaiting(), alarms[h.GetPeerId()]),
+		}
 		if h.GetUnmirrored() {
 			row[2], row[3] = "no mirror", "-"
 		}

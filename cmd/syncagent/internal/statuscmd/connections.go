@@ -3,6 +3,7 @@ package statuscmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,6 +28,10 @@ func listConnections(ctx context.Context, env *cli.Env, long bool) error {
 	}
 	cli.ShowTable(env, r.GetPeers(), cli.MessageJSON, columns([]string{"NAME", "ID", "ADDRESS", "STATE", "RTT", "SYNC", "SKEW", "POLICY", "VERSION", "PROBLEM"}),
 		func(p *apiv1.Peer) []string { return columns(peerRow(p)) })
+	unexplained := func(p *apiv1.Peer) bool { return !p.GetConnected() && p.GetError() == "" }
+	if !r.GetPaused() && !env.JSON() && slices.ContainsFunc(r.GetPeers(), unexplained) {
+		env.Note("a host that is away may only lack a direct connection so far; `syncagent hosts` also asks through others")
+	}
 	return nil
 }
 

@@ -211,7 +211,7 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	}
 	hosts := r.GetHosts()
 	noteUnreadable(ctx, env, prefix, hosts)
-	cli.ShowEach(env, hosts, cli.MessageJSON, func() { env.PrintHostProgress(ctx, env.Stdout, hosts, true) })
+	cli.ShowEach(env, hosts, cli.MessageJSON, func() { env.PrintHostProgress(ctx, env.Stdout, hosts, apiv1.Stage_STAGE_TRIGGERED, true) })
 	if hidden := api.HiddenError(prefix, gaps); hidden != nil {
 		env.Warn("this may not be about all values: %v", hidden)
 	}

@@ -3,6 +3,7 @@ package statuscmd
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -45,5 +46,29 @@ func TestPauseAndResumePeers(t *testing.T) {
 	}
 	if err := runPeersResume(t.Context(), env, nil); err != nil || !slices.Equal(agent.calls, []string{"pause", "resume"}) {
 		t.Errorf("resume: %v, calls %q", err, agent.calls)
+	}
+}
+
+// withPeer is an agent that knows one other host.
+type withPeer struct {
+	apiv1connect.UnimplementedAgentHandler
+	peer *apiv1.Peer
+}
+
+func (a withPeer) Peers(context.Context, *connect.Request[apiv1.PeersRequest]) (*connect.Response[apiv1.PeersResponse], error) {
+	return connect.NewResponse(&apiv1.PeersResponse{Peers: []*apiv1.Peer{a.peer}}), nil
+}
+
+func TestPeersExplainsAHostThatIsAwayWithoutAProblem(t *testing.T) {
+	for peer, want := range map[*apiv1.Peer]bool{{}: true, {Connected: true}: false, {Error: "connection refused"}: false} {
+		_, handler := apiv1connect.NewAgentHandler(withPeer{peer: peer})
+		var stderr bytes.Buffer
+		env := cli.NewEnv(t.Context(), nil, io.Discard, &stderr)
+		env.Socket = clitest.Serve(t, handler)
+		err := listConnections(t.Context(), env, false)
+		env.Agent().Close()
+		if err != nil || strings.Contains(stderr.String(), "`syncagent hosts`") != want {
+			t.Errorf("%v: %v, %q", peer, err, stderr.String())
+		}
 	}
 }

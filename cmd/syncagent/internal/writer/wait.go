@@ -130,7 +130,7 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 // waitFailure reports the progress of each agent.
 func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what string) error {
 	if !w.env.JSON() {
-		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), false)
+		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), w.wait.GetStage(), false)
 	}
 	var lacking, failed, idle []string
 	stage, named := w.wait.GetStage(), w.wait.GetHosts()

@@ -79,3 +79,22 @@ func TestFailedWaitBlamesTheHostThatWasAskedFor(t *testing.T) {
 		t.Error(e.Message)
 	}
 }
+
+func TestFailedWaitSaysNoOnlyOfStagesThatItWaitedFor(t *testing.T) {
+	hosts := []*apiv1.HostProgress{
+		{Name: "web1", Paths: 1, Stage: apiv1.Stage_STAGE_TRIGGERED, Stored: 1, Mirrored: 1, Triggered: 1},
+		{Name: "web2", Paths: 1, Stage: apiv1.Stage_STAGE_STORED, Stored: 1},
+		{Name: "web3", Paths: 1, Error: "not connected"},
+	}
+	for stage, want := range map[apiv1.Stage]string{
+		apiv1.Stage_STAGE_STORED:   "web1 yes yes yes web2 yes ? ? web3",
+		apiv1.Stage_STAGE_MIRRORED: "web1 yes yes yes web2 yes no no web3",
+	} {
+		var stderr strings.Builder
+		w := &Writer{env: &cli.Env{Stderr: &stderr}, wait: &apiv1.WaitRequest{Stage: stage}}
+		err := w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: hosts}, "")
+		if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.Contains(got, want) {
+			t.Errorf("%v: %v: %s", stage, err, got)
+		}
+	}
+}
