@@ -115,7 +115,7 @@ func (t TCP) Greets(ctx context.Context, to string) bool {
 	if err != nil {
 		return false
 	}
-	defer c.Close()
+	defer c.Close() //nolint:errcheck // nothing is sent on it
 	if endWith(ctx, c) != nil {
 		return false
 	}
