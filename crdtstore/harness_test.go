@@ -349,8 +349,21 @@ func (nd *node) pull(from *node) {
 			nd.t.Fatalf("%s: ancestors: %v", from.name, err)
 		}
 	}
+	nd.judgeAdmissions()
 	nd.fetch(from)
 	nd.showReady()
+}
+
+// judgeAdmissions waits until the admissions that have come are in force. They are judged in a later turn than the one that takes them.
+func (nd *node) judgeAdmissions() {
+	nd.t.Helper()
+	if len(nd.Policy().File().Invitations()) == 0 {
+		return
+	}
+	if err := nd.loop.RunTask(context.Background(), func(*apply.Turn) error { return nil }); err != nil {
+		nd.t.Fatal(err)
+	}
+	nd.settle()
 }
 
 // showReady waits until writes that lack nothing are shown. One that did not fit into its turn is left to a later one.
