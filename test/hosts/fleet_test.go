@@ -14,7 +14,7 @@ func handOut(file string, hosts ...string) (steps string) {
 	return steps
 }
 
-// startsFromFile makes a host part of the fleet.
+// startsFromFile makes a host part of the fleet. It must not be repeated during the start: the agent cannot read the new copy of the file.
 const startsFromFile = "install -m 0600 syncagent.yaml /etc/syncagent/; systemctl enable --now syncagent"
 
 // fleetOf is network for a fleet from one file, which all hosts have in the home of root. web1 also has the admin key where commands

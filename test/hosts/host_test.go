@@ -173,7 +173,7 @@ func (h *host) soon(script string) string {
 			return out
 		}
 		if time.Now().After(end) {
-			log, _ := h.run("syncagent status; journalctl --no-pager -o cat -n 30 -u 'syncagent*'")
+			log, _ := h.run("syncagent status || true; journalctl --no-pager -o cat -n 30 -u 'syncagent*'")
 			h.t.Fatalf("%s: not true within %s: %s\n%s\n%s", h.name, patience, script, out, log)
 		}
 	}

@@ -36,7 +36,7 @@ func TestRecovery(t *testing.T) {
 		},
 		example{
 			begins: "web1$ install", before: "lab: cp -a /mnt/web4/root/safe /mnt/web1/root/\nweb2: " + lost + "\nweb3: " + lost,
-			then: "web2: " + startsFromFile + "; syncagent get /conf/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
+			then: "web2: " + startsFromFile + "\nweb2: syncagent get /conf/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
 		},
 		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /conf/a | grep kept"},
 		example{

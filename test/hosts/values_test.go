@@ -56,7 +56,7 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 		example{begins: "web1$ syncagent acl revoke web3"},
 		example{
 			begins: "web1$ syncagent acl revoke invite-hosts", before: handOut("invitation", "web2") + "web1: " + renews + "web2: " + renews + "web3: " + lost,
-			then: current + "web3: " + startsFromFile + " --no-block; syncagent status | grep 'it is revoked'",
+			then: current + "web3: " + startsFromFile + " --no-block\nweb3: syncagent status | grep 'it is revoked'",
 		},
 	)
 	r.run("web1", "syncagent token")
