@@ -75,15 +75,15 @@ func (fo *founder) lookAgain() {
 }
 
 func (fo *founder) run(ctx context.Context) {
-	defer fo.gate.queued.Store(false)
+	defer fo.gate.probesSuspended.Store(false)
 	began := time.Now()
 	var busy retry
 	for ctx.Err() == nil && fo.stages.stage() == firstsync.Alone {
 		next := time.Now().Add(min(max(surveyFirst, time.Since(began)/10), foundAfter))
 		if fo.gate.joining.Load() {
-			fo.gate.queued.Store(true) // until the outcome is known
+			fo.gate.probesSuspended.Store(true) // until the outcome is known
 		} else if !fo.admission.isMember() {
-			fo.gate.queued.Store(false)
+			fo.gate.probesSuspended.Store(false)
 		}
 		if fo.shouldSurvey() && !time.Now().Before(busy.after) {
 			fo.look(ctx, began, &busy)
@@ -102,7 +102,7 @@ func (fo *founder) spareBootstrapHosts(ctx context.Context) {
 		end = time.Now().Add(handshakeTime)
 	}
 	for again := true; again && len(fo.sessions.sorted()) > 0; {
-		fo.gate.queued.Store(true)
+		fo.gate.probesSuspended.Store(true)
 		wasNew := fo.stages.isNew()
 		again = pause.For(ctx, surveyFirst) && wasNew && time.Now().Before(end)
 	}
@@ -129,7 +129,7 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	}
 	fo.last.Store(&answers)
 	took := time.Since(asked)
-	fo.gate.queued.Store(allBusy)
+	fo.gate.probesSuspended.Store(allBusy)
 	fo.dialer.Wake()
 	if allBusy {
 		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))

@@ -57,8 +57,8 @@ type gater struct {
 	invited atomic.Bool // this host has shown an invitation, so no admin has to admit it
 
 	// A new host learns by its handshakes who is at the bootstrap addresses. Probes would add to the load of those hosts.
-	joining atomic.Bool // Node.Join runs
-	queued  atomic.Bool // they were too busy for the last handshake, or one of them is sending the first sync
+	joining         atomic.Bool // Node.Join runs
+	probesSuspended atomic.Bool // they were too busy for the last handshake, or one of them is sending the first sync
 
 	mu      sync.Mutex
 	targets []peeraddr.Target // the bootstrap addresses, whose peers are pinned
@@ -83,7 +83,7 @@ func (g *gater) noteInvited(is bool)   { g.invited.Store(is) }
 func (g *gater) Paused() bool          { return g.paused.Load() }
 
 // mayProbe reports whether the dialer may ask who is at a bootstrap address without a peer ID.
-func (g *gater) mayProbe() bool { return !g.joining.Load() && !g.queued.Load() }
+func (g *gater) mayProbe() bool { return !g.joining.Load() && !g.probesSuspended.Load() }
 
 // admits reports whether anybody may connect now.
 func (g *gater) admits() bool { return g.opened.Load() && !g.paused.Load() }

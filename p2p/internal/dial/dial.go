@@ -5,8 +5,8 @@
 // The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
 //
 // In a large network a host prefers a random 64 members, and fills the places of those that do not answer with others, first the
-// ones that were connected last. It keeps trying the preferred ones. It also dials one
-// retired host every ten seconds, so two sites that have retired each other can rejoin.
+// ones that were connected last. It keeps trying the preferred ones. Retired hosts are not dialled here: admission.absentLoop of
+// package p2p looks for them.
 //
 // TCP is dialled first, and QUIC where TCP or large packets do not pass. A host that accepts a connection may be busy: it has 15
 // seconds for the handshake. The lookup of a name has 30 seconds of its own.
@@ -258,7 +258,7 @@ func (d *Dialer) HasTried(t peeraddr.Target) bool {
 
 // Unanswered returns a line for each bootstrap address at which no host has answered the last attempt.
 func (d *Dialer) Unanswered() (lines []string) {
-	attempts := slices.DeleteFunc(joined(d.o.Gate.Bootstrap()), func(a attempt) bool { return d.isConnected(a.Peer()) })
+	attempts := slices.DeleteFunc(groupByPeer(d.o.Gate.Bootstrap()), func(a attempt) bool { return d.isConnected(a.Peer()) })
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, a := range attempts {

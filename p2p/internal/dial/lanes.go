@@ -14,8 +14,8 @@ const (
 
 	// A network that is too large for all hosts to be connected leaves its time to the writes if it has been busy lately. A host with
 	// plenty of connections then adds one now and then, and those that a caller needs.
-	plenty  = 16
-	busyGap = 40 * time.Second // on average
+	connsWhenBusy = 16
+	busyGap       = 40 * time.Second // on average
 )
 
 // lanes keeps dead members from holding up those that are likely to answer.
@@ -82,13 +82,13 @@ func (ls *lanes) end(r result, now time.Time) {
 }
 
 func (p *plan) usesLanes(connected int) bool {
-	return p.size() > pacedAbove && connected >= enough
+	return p.size() > pacedAbove && connected >= connsForLanes
 }
 
 // laneGap returns the gap for lanes.admit.
 func (p *plan) laneGap(connected int) time.Duration {
 	switch {
-	case p.wasBusy && p.isPartial() && connected >= plenty:
+	case p.wasBusy && p.isPartial() && connected >= connsWhenBusy:
 		return busyGap
 	case p.rush:
 		return p.gapInRush(connected)

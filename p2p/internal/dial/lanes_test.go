@@ -50,7 +50,7 @@ func TestG11_GatewayIsFoundAmongUnreachableMembers(t *testing.T) {
 func TestDeadMembersDoNotHoldUpANewOne(t *testing.T) {
 	w := newWorld(connections)
 	all, newest := w.members, w.members[connections-1]
-	w.revive(all[:enough])
+	w.revive(all[:connsForLanes])
 	w.members = all[:connections-1]
 	w.run(5 * time.Minute)
 	w.members = all
@@ -69,7 +69,7 @@ func TestBusyNetworkPutsOffConnectionsOnlyIfItIsPartial(t *testing.T) {
 		p.note(busyFrom, w.now)
 		w.plan.load = p.load(w.now.Add(paceFor))
 		w.run(2 * busyGap)
-		if n := len(w.connected); n <= plenty || (n < connections/2) != putsOff {
+		if n := len(w.connected); n <= connsWhenBusy || (n < connections/2) != putsOff {
 			t.Errorf("%d members: %d connections", members, n)
 		}
 		w.plan.load = p.load(w.now.Add(busyFor))

@@ -5,6 +5,22 @@ import (
 	"time"
 )
 
+// Six signals mean "overloaded". They were tuned together, with a hundred agents on two cores. "Took" is the moving average of the time
+// that new connections need beyond their round trips, and a large network has more than pacedAbove members.
+//
+//	signal           is set                               effect
+//	rush             while members are being added, and   a connected host begins an attempt every rushGap or busyGap, and
+//	(p2p/rush.go)    8 have new addresses                 leaves further bootstrap hosts alone; hints and records wait
+//	busy             while took >= busyFrom               in a large network, a connected host leaves untried bootstrap hosts
+//	                                                      alone, and silent peers get more time
+//	wasBusy          for busyFor after busy or rush       a large network stays paced; a host that has connsWhenBusy, and does
+//	                                                      not dial all members, adds one for each lane every busyGap
+//	slow             while took >= slowFrom               the first paced attempt at a peer leaves out QUIC
+//	crowded          if the last handshake of strangers   a new host asks one bootstrap host at a time, and waits for it
+//	(p2p.handshaker) needed a second to prove a key
+//	probesSuspended  while all bootstrap hosts are too    bootstrap addresses without a peer ID are not dialled; see
+//	(p2p.gater)      busy, or one sends the first sync    Options.MayProbe
+
 const (
 	pacedAbove = 24               // members
 	paceFor    = 15 * time.Second // after the last connection; while none comes about, as in a cut, attempts cost the others nothing
@@ -17,10 +33,10 @@ const (
 
 	// With so many connections a host gets every write. It makes further ones with fewer attempts at once. In a rush it makes hardly any:
 	// while many hosts join, their first connections matter more.
-	few           = 3
-	atOnceAtFirst = 4
-	atOnce        = 2
-	rushGap       = 12 * time.Second
+	connsForGossip = 3
+	atOnceAtFirst  = 4
+	atOnce         = 2
+	rushGap        = 12 * time.Second
 )
 
 // pace spaces the attempts of a large network by how long connections take at present. When many hosts start together, handshakes would
@@ -79,12 +95,12 @@ func (p *pace) load(now time.Time) load {
 
 // isPaced reports whether a host with so many connections begins its attempts one by one.
 func (p *plan) isPaced(connected int) bool {
-	loaded := p.gap > 0 || p.wasBusy && connected >= few
+	loaded := p.gap > 0 || p.wasBusy && connected >= connsForGossip
 	return p.rush || loaded && p.size() > pacedAbove
 }
 
 func (p *plan) gapInRush(connected int) time.Duration {
-	if p.isPartial() && connected >= few {
+	if p.isPartial() && connected >= connsForGossip {
 		return busyGap
 	}
 	return rushGap
@@ -93,7 +109,7 @@ func (p *plan) gapInRush(connected int) time.Duration {
 // untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.
 func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
 	gap, places := p.gap, atOnceAtFirst
-	if connected >= few {
+	if connected >= connsForGossip {
 		places = atOnce
 	}
 	if p.rush && connected > 0 {

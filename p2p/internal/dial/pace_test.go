@@ -14,7 +14,7 @@ func TestAttemptsStayPacedAfterARush(t *testing.T) {
 		after                time.Duration
 	}{
 		"just after it":              {100, 1, time.Second},
-		"no connection came of late": {100, few, 2 * paceFor},
+		"no connection came of late": {100, connsForGossip, 2 * paceFor},
 		"most addresses are missing": {pacedAbove, 1, time.Second},
 	} {
 		w := newWorld(c.addresses)
@@ -36,8 +36,8 @@ func TestLargeRushLeavesRoomForFewAttempts(t *testing.T) {
 	w := newWorld(100)
 	w.revive(w.members)
 	w.plan.rush = true
-	w.run(few*rushGap + 2*busyGap)
-	if n := len(w.connected); n <= few || n > few+2 {
+	w.run(connsForGossip*rushGap + 2*busyGap)
+	if n := len(w.connected); n <= connsForGossip || n > connsForGossip+2 {
 		t.Errorf("%d connections", n)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // A host dials all members of a small network. In a large one it has as many *preferred* members as it wants connections, drawn at
 // random. It dials them even while it has enough connections: otherwise two large sites would stay apart after a cut.
 //
-// Most members may be dead, as invited hosts are for weeks after their end. So *spare* members take the places of those that do not
+// Most members may be dead, as invited hosts are for weeks after their end. So *fallback* members take the places of those that do not
 // answer, first the one that was connected most recently.
 
 const (
@@ -32,7 +32,7 @@ const (
 
 	// A new member dials the others. If they dialled it at the same time, each pair would make two connections. So a host with
 	// enough connections leaves it some time.
-	enough         = 10
+	connsForLanes  = 10
 	newMemberFirst = 10 * time.Second
 
 	// After a rush, a bootstrap host of a large network is dialled about this often. All hosts at once would overload it.
@@ -40,15 +40,15 @@ const (
 
 	newsAfter = 10 * time.Second // of an outage: hosts that start together do not answer at once
 
-	// Each spare member that failed rests spareStep longer than the one before it. So a thousand dead ones cost four attempts a second.
-	spareStep = 2 * time.Second
-	spareMax  = 8 * time.Minute
+	// Each fallback member that failed rests fallbackStep longer than the one before it. So a thousand dead ones cost four attempts a second.
+	fallbackStep = 2 * time.Second
+	fallbackMax  = 8 * time.Minute
 
 	// An attempt at a host that is off or silent takes up to 15 seconds. After stallAfter it no longer holds up others.
 	stallAfter  = 2 * time.Second
 	maxFresh    = 16 // attempts that have not stalled
 	maxAttempts = 64
-	maxUrgent   = 4 // preferred members, and as many spare ones, that were connected last and wait for no other attempt
+	maxUrgent   = 4 // preferred members, and as many fallback ones, that were connected last and wait for no other attempt
 )
 
 // plan decides whom to dial when. It does no I/O, and one goroutine uses it.
@@ -56,9 +56,9 @@ type plan struct {
 	connections   int
 	refusingSince func(peer.ID) time.Time
 
-	members       map[peer.ID]bool
-	always, spare []member          // the members with an address; always has the preferred and the needed ones
-	states        map[string]*state // by bootstrap text or peer ID
+	members          map[peer.ID]bool
+	always, fallback []member          // the members with an address; always has the preferred and the needed ones
+	states           map[string]*state // by bootstrap text or peer ID
 
 	load
 	lanes     lanes
@@ -79,11 +79,11 @@ type member struct {
 
 // state is the back-off of one address or peer that is or was not connected.
 type state struct {
-	began   time.Time // of the attempt that is under way; zero: there is none
-	backoff time.Duration
-	last    time.Time // end of the last attempt
-	next    time.Time
-	spared  time.Time // a host that has a connection does not dial this bootstrap address before then
+	began     time.Time // of the attempt that is under way; zero: there is none
+	backoff   time.Duration
+	last      time.Time // end of the last attempt
+	next      time.Time
+	notBefore time.Time // a host that has a connection does not dial this bootstrap address before then
 	outage
 }
 
@@ -121,17 +121,17 @@ func (p *plan) setMembers(all []member) {
 	}
 	all = slices.DeleteFunc(all, func(m member) bool { return len(m.addrs) == 0 })
 	slices.SortFunc(all, func(a, b member) int { return bytes.Compare(a.rank[:], b.rank[:]) })
-	p.always, p.spare = nil, nil
+	p.always, p.fallback = nil, nil
 	for i, m := range all {
 		if i < p.connections || m.needed {
 			p.always = append(p.always, m)
 		} else {
-			p.spare = append(p.spare, m)
+			p.fallback = append(p.fallback, m)
 		}
 	}
 	recentFirst := func(a, b member) int { return cmp.Compare(b.met, a.met) }
 	slices.SortStableFunc(p.always, recentFirst)
-	slices.SortStableFunc(p.spare, recentFirst)
+	slices.SortStableFunc(p.fallback, recentFirst)
 }
 
 // size returns the number of other members, with or without a known address.
@@ -147,23 +147,23 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	p.wanted(bootstrap, connected, now, func(a attempt, rest time.Duration) {
 		wait := a.state.due(p.refusingSince(a.Peer()), rest).Sub(now)
 		switch {
-		case !a.state.began.IsZero():
-		case wait > 0:
+		case !a.state.began.IsZero(): // an attempt is under way
+		case wait > 0: // its back-off has not ended
 			next = min(next, wait)
-		case len(connected) > 0 && now.Before(a.state.spared):
-		case len(connected) > 0 && p.sparesBootstrapHost(a):
+		case len(connected) > 0 && now.Before(a.state.notBefore): // the next arm has put it off
+		case len(connected) > 0 && p.defersBootstrapDial(a): // at a random time later, or all hosts would come back together
 			if p.isPartial() && a.state.last.IsZero() {
-				a.state.spared = now.Add(rand.N(time.Duration(p.size()) * bootstrapGap))
+				a.state.notBefore = now.Add(rand.N(time.Duration(p.size()) * bootstrapGap))
 			}
-		case paced && (a.needed || a.Addr != nil):
+		case paced && (a.needed || a.Addr != nil): // a caller waits, or it is a bootstrap address: neither is paced
 			due = append(due, a)
-		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)):
+		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)): // it was connected last, so it is the likeliest end of a cut
 			due = append(due, a)
-		default:
+		default: // it waits for a lane, or for the pace
 			queue = append(queue, a)
 		}
 	})
-	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.turn().Compare(b.state.turn()) })
+	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.queueOrder().Compare(b.state.queueOrder()) })
 	var wait time.Duration
 	if inLanes {
 		queue, wait = p.lanes.admit(queue, p.laneGap(len(connected)), now)
@@ -182,9 +182,9 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	return due, min(next, wait)
 }
 
-// sparesBootstrapHost reports whether a host that has a connection puts off an attempt: the bootstrap hosts have enough to do for those
+// defersBootstrapDial reports whether a host that has a connection puts off an attempt: the bootstrap hosts have enough to do for those
 // that have none.
-func (p *plan) sparesBootstrapHost(a attempt) bool {
+func (p *plan) defersBootstrapDial(a attempt) bool {
 	if a.Addr == nil || a.state.fails > 0 {
 		return false
 	}
@@ -218,7 +218,7 @@ func (p *plan) admit(queue []attempt, paced bool, connected int, now time.Time) 
 
 // wanted calls want for each peer that should be connected and is not, with its least time between two attempts.
 func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time, want func(a attempt, rest time.Duration)) {
-	for _, a := range joined(bootstrap) {
+	for _, a := range groupByPeer(bootstrap) {
 		if connected[a.Peer()] {
 			p.endOutage(a.Text)
 			continue
@@ -237,14 +237,14 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			room--
 		}
 	}
-	wantAll := func(members []member, spare bool) {
+	wantAll := func(members []member, fallback bool) {
 		place := 0 // among those that are not connected
 		for _, m := range members {
-			if connected[m.id] || spare && room <= 0 {
+			if connected[m.id] || fallback && room <= 0 {
 				continue
 			}
 			first := now
-			if m.younger && m.met == 0 && len(connected) >= enough {
+			if m.younger && m.met == 0 && len(connected) >= connsForLanes {
 				first = now.Add(newMemberFirst)
 			}
 			st := p.state(string(m.id), first)
@@ -255,16 +255,16 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			switch {
 			case st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero(): // it may well answer
 				room--
-			case spare:
-				rest = min(time.Duration(place)*spareStep, spareMax)
+			case fallback:
+				rest = min(time.Duration(place)*fallbackStep, fallbackMax)
 			}
 			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, state: st,
-				quiet: spare, wasMet: m.met > 0, urgent: place < maxUrgent, needed: m.needed}, rest)
+				quiet: fallback, wasMet: m.met > 0, urgent: place < maxUrgent, needed: m.needed}, rest)
 			place++
 		}
 	}
 	wantAll(p.always, false)
-	wantAll(p.spare, true)
+	wantAll(p.fallback, true)
 }
 
 // isDialledAsMember reports whether the attempts at a member reach all addresses of a bootstrap peer anyway.
@@ -277,8 +277,8 @@ func (p *plan) isDialledAsMember(bootstrap attempt) bool {
 	return !slices.ContainsFunc(bootstrap.addrs, unknown)
 }
 
-// joined returns one attempt for each peer of the bootstrap addresses: if they are dialled together, TCP goes first.
-func joined(bootstrap []peeraddr.Target) (all []attempt) {
+// groupByPeer returns one attempt for each peer of the bootstrap addresses: if they are dialled together, TCP goes first.
+func groupByPeer(bootstrap []peeraddr.Target) (all []attempt) {
 	for _, t := range bootstrap {
 		if i := slices.IndexFunc(all, func(a attempt) bool { return t.ID != "" && a.ID == t.ID }); i >= 0 {
 			all[i].addrs = append(all[i].addrs, t.Addr)
@@ -338,9 +338,9 @@ func redialAfter(bound time.Duration) (delay, next time.Duration) {
 	return rand.N(bound) + time.Millisecond, min(bound*2, redialMax)
 }
 
-// turn orders the attempts that are due. First attempts keep their random order: if the member that is known longest went first, all
+// queueOrder orders the attempts that are due. First attempts keep their random order: if the member that is known longest went first, all
 // hosts would dial the same.
-func (st *state) turn() time.Time {
+func (st *state) queueOrder() time.Time {
 	if st.last.IsZero() {
 		return time.Time{}
 	}

@@ -126,9 +126,9 @@ func TestEveryMemberIsTriedInTheEnd(t *testing.T) {
 	w := newWorld(300)
 	w.run(3 * time.Minute)
 	w.revive(w.members[299:])
-	w.run(spareMax + time.Minute)
+	w.run(fallbackMax + time.Minute)
 	if len(w.connected) != 1 {
-		t.Error("the last spare member is not tried again")
+		t.Error("the last fallback member is not tried again")
 	}
 }
 
@@ -184,11 +184,11 @@ func TestRefusedHostWaitsForATenthOfTheTime(t *testing.T) {
 }
 
 func TestNewMemberGetsTimeToDialFirst(t *testing.T) {
-	w := newWorld(enough + 1)
+	w := newWorld(connsForLanes + 1)
 	w.revive(w.members)
-	newest := w.members[enough]
+	newest := w.members[connsForLanes]
 	newest.younger = true
-	w.members = w.members[:enough]
+	w.members = w.members[:connsForLanes]
 	w.run(time.Second)
 	w.members = append(w.members, newest)
 	w.run(newMemberFirst - time.Second)
