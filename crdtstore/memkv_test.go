@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tidwall/btree"
 
@@ -26,6 +27,7 @@ type memKV struct {
 	chunks *memChunks
 	views  map[*memView]bool // open ones
 	lacks  disk.Room         // how much less room there is
+	read   atomic.Int64      // rows that were looked up or scanned
 }
 
 type memRow struct{ key, value []byte }
@@ -168,6 +170,7 @@ type memView struct {
 }
 
 func (v *memView) Get(key []byte) ([]byte, bool, error) {
+	v.disk.read.Add(1)
 	r, ok := v.rows.Get(memRow{key: key})
 	return bytes.Clone(r.value), ok, nil
 }
@@ -181,6 +184,7 @@ func (v *memView) Scan(prefix, start []byte, down bool, fn func(key, value []byt
 		if !bytes.HasPrefix(r.key, prefix) {
 			return false
 		}
+		v.disk.read.Add(1)
 		more, err := fn(r.key, r.value)
 		failed = err
 		return more && err == nil

@@ -73,6 +73,7 @@ var below = map[string][]string{
 	"sync/trigger":           {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
 	"sync/wave":              {},
 	"internal":               {},
+	"internal/aged":          {"crdtstore/record"},
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
 	"internal/optional":      {"crdtstore/record"},

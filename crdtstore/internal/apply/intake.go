@@ -1,9 +1,7 @@
 package apply
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime"
@@ -31,31 +29,7 @@ func (t *Turn) due() error {
 	if err := t.takeAgain(); err != nil {
 		return err
 	}
-	if l.wake == 0 || l.wake > t.now {
-		return nil
-	}
-	l.wake = 0
-	n := 0
-	// A scan from the beginning would pass all deleted timers again: badger keeps them until its next merge.
-	return t.view.Scan([]byte{'t'}, l.firstTimer, false, func(k, _ []byte) (bool, error) {
-		if len(k) != 25 {
-			return false, fmt.Errorf("%w: timer row", disk.ErrCorrupt)
-		}
-		l.firstTimer = bytes.Clone(k)
-		if ms := int64(binary.BigEndian.Uint64(k[1:])); ms > t.now || n >= turnPaths || t.size > turnBytes/2 {
-			l.wakeAt(ms)
-			return false, nil
-		}
-		p, err := t.path(record.Tag(k[9:25]), true)
-		if err != nil {
-			return false, err
-		}
-		p.dirty = true
-		t.rows.Delete(k)
-		t.size += pathCost(p)
-		n++
-		return true, nil
-	})
+	return t.takeTimers()
 }
 
 // takeAgain marks the next paths that were queued by LookAgain. They do not add to the size of the turn: a write that was postponed

@@ -24,7 +24,7 @@ type pathState struct {
 
 // extent decides how many of the highest slots of a path a turn reads: its window. If the path shows none of them, or a
 // slot above them is needed, the path is loaded whole. What lies below the window may be kept longer than it must,
-// until its timer.
+// until its review (timers.go).
 type extent struct {
 	slots   int
 	held    bool // the entry of one of them is held
@@ -123,10 +123,27 @@ func (t *Turn) judge(p *pathState, r *view.Rules) error {
 			t.checkChunks(s)
 		}
 		p.result = view.Resolve(slots, r)
+		if p.result.Shown == nil {
+			return t.writtenBlindly(slots, r)
+		}
 		return p.result.Shown
 	})
 	p.dirty, p.judged = false, true
 	return err
+}
+
+// writtenBlindly returns a slot that this agent wrote and may not read, or nil. Its path shows nothing, whatever lies below. It also
+// returns nil while entries may be left from a time when the agent could read the path.
+func (t *Turn) writtenBlindly(slots []*view.Slot, r *view.Rules) *view.Slot {
+	if t.before.Judging() || t.loop.withdrawn.paths > 0 {
+		return nil
+	}
+	for _, s := range slots {
+		if s.Own && s.Has() && !r.Reads(s) {
+			return s
+		}
+	}
+	return nil
 }
 
 // slot loads a path and returns one slot of it, or nil if it is not held.

@@ -276,43 +276,6 @@ func (t *Turn) expire(s *view.Slot) error {
 	return nil
 }
 
-// schedule sets timers for the times at which the path must be judged again. What falls due or expires is exact to the
-// millisecond. What may be dropped is rounded to the hour, so that a busy path needs few rows.
-func (t *Turn) schedule(p *pathState) {
-	soonest := int64(0)
-	if s := p.result.Shown; s != nil && s.Expires != 0 && int64(s.Expires) > t.now {
-		soonest = int64(s.Expires)
-	}
-	sooner := func(ms int64) {
-		if soonest == 0 || ms < soonest {
-			soonest = ms
-		}
-	}
-	for _, ms := range p.result.Changes {
-		sooner(ms)
-	}
-	for _, ms := range p.result.Release {
-		if ms-t.now <= hour {
-			sooner(ms)
-			continue
-		}
-		t.setTimer((ms/hour+1)*hour, p.key)
-	}
-	if soonest != 0 {
-		t.setTimer(max(soonest, t.now+1), p.key)
-	}
-}
-
-// setTimer has a path judged again at an agent time.
-func (t *Turn) setTimer(ms int64, path record.Tag) {
-	key := schema.TimerKey(ms, path)
-	t.rows.Set(key, nil)
-	if bytes.Compare(key, t.loop.firstTimer) < 0 {
-		t.loop.firstTimer = key
-	}
-	t.loop.wakeAt(ms)
-}
-
 // shownBefore reads the view row of a path, as it was before the turn. Without a row it returns the zero value.
 func (t *Turn) shownBefore(p *pathState, path string) (none schema.Shown, err error) {
 	if p.isNew || path == "" {

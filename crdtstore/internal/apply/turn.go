@@ -26,7 +26,7 @@ const (
 	turnBlocks = 512        // foreign blocks
 	turnShare  = 4          // foreign blocks taken from one request at a time, and from one peer while local writes come
 	turnPaths  = 512        // paths that are judged again after a policy change
-	turnSlots  = 8192       // slots that are read for that; a path is always read to its end
+	turnSlots  = 8192       // slots that are read for that, or for reviews; a path is always read to its end
 	hour       = int64(3600_000)
 )
 
