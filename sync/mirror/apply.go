@@ -144,6 +144,11 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 		a.ledger.withhold()
 		defer a.ledger.dropWithheld()
 	}
+	if a.checker.staged() {
+		for _, f := range files { // the old files may have been edited or touched during the check
+			a.placer.makeNewer(f)
+		}
+	}
 	show := a.placer.replace
 	if a.o.swaps() {
 		show = a.swap

@@ -307,20 +307,10 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 		pl.setModTime(i)
 		return staged{item: i, base: b}, pl.dir.top.Discard(temp)
 	}
+	file := staged{item: i, temp: temp, base: b}
+	pl.makeNewer(file)
 	pool.Sync(i.Path, f)
-	return staged{item: i, temp: temp, base: b}, nil
-}
-
-// setModTime gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
-// time is that of an edit.
-func (pl *placer) setModTime(i plan.Item) {
-	at := i.Desired.Version.HLC.Time()
-	if pl.o.publishes() || i.Desired.Version.HLC == 0 || i.OnDisk.ModTime.Equal(at) {
-		return
-	}
-	if d, err := pl.dir.files().Open(layout.Parent(i.Path)); err == nil {
-		_ = d.Touch(layout.Name(i.Path), at) // the file of another user keeps its time
-	}
+	return file, nil
 }
 
 // inPlace reports whether the file on disk is what was just staged, and needs no trial. A file of the mirror that has its next content

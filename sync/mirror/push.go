@@ -140,7 +140,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 		return e, true, nil
 	}
 	if pub.o.Mode == ModeBoth && !i.HasDesired { // the version that the file has had is no rival, however old the file looks
-		e.YieldsAfter = time.UnixMilli(max(i.OnDisk.ModTime.UnixMilli(), i.Base.Version.HLC.Milli(), 1))
+		e.YieldsAfter = time.UnixMilli(max(i.OnDisk.EditTime().UnixMilli(), i.Base.Version.HLC.Milli(), 1))
 	}
 	if i.WasThere() && i.OnDisk.ModTime.Equal(i.Base.Found) { // it is no edit, however new it looks
 		e.YieldsAfter = time.UnixMilli(1)
@@ -348,10 +348,11 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 		p.Push = append(p.Push, plan.Item{Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy})
 		return nil
 	}
-	if pub.o.ConflictCopy != "" {
+	copies := pub.o.ConflictCopy != ""
+	if copies && !plan.IsStamp(i.OnDisk.ModTime) { // an edit that a rollback has put back has its copy already
 		return pub.keepConflictCopy(i, p)
 	}
-	if time.Since(i.Desired.Version.HLC.Time()) > recent {
+	if copies || time.Since(i.Desired.Version.HLC.Time()) > recent {
 		i.HasBase = false // so the local file is kept as one that the mirror did not write
 		p.Write = append(p.Write, i)
 		return nil

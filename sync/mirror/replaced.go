@@ -173,7 +173,7 @@ func firstPath(files []savedFile) string {
 
 // isReplaced reports whether the journal or the disk says that a saved file has left its path.
 func (k *keeper) isReplaced(f savedFile) bool {
-	if base, _ := k.j.Base(f.item); base.Version == f.by && !f.by.IsZero() {
+	if base, _ := k.j.Base(f.item); base.Written() == f.by && !f.by.IsZero() {
 		return true
 	}
 	from := k.dir.files()
@@ -184,7 +184,8 @@ func (k *keeper) isReplaced(f savedFile) bool {
 	if err != nil || now.Mode().Type() != f.was.Mode().Type() || now.Size() != f.was.Size() {
 		return true
 	}
-	return now.Mode().IsRegular() && !now.ModTime().Equal(f.was.ModTime()) // a link that is put back has a new time
+	putBack := !now.Mode().IsRegular() || plan.IsStamp(now.ModTime()) // by a rollback, which gives it a new time
+	return !putBack && !now.ModTime().Equal(f.was.ModTime())
 }
 
 // saveDisplaced saves the files of others and the local edits that a rollout replaces.

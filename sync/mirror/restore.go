@@ -230,6 +230,9 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 	temp := layout.TempBeside(t.Path)
 	err := saved.Save(t.Path, rs.dir.files(), temp)
 	if err == nil {
+		if bad, err := rs.dir.files().Lstat(t.Path); err == nil {
+			rs.dir.files().MakeNewer(temp, bad)
+		}
 		err = rs.placer.putInPlace(staged{item: i, temp: temp})
 	}
 	if err != nil {

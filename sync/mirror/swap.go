@@ -246,12 +246,23 @@ func (g *generations) rollBackSwap(trial []journal.Undo) error {
 		missing := t.Old != nil && err != nil
 		removalCounts := dir != nil && g.o.keepsEdits()
 		left[t.Path] = missing && !removalCounts
+		g.makeNewer(old, t.Path)
 	}
 	files, gone, err := asBefore(g.j, trial, left)
 	if err != nil {
 		return err
 	}
 	return g.show(journal.Record{Decided: true, Swap: &journal.Swap{Dir: before}}, files, journal.Outcome{Gone: gone})
+}
+
+// makeNewer makes a file of the generation that comes back newer than the live one, if their contents differ.
+func (g *generations) makeNewer(back *tree.Tree, path string) {
+	i := plan.Item{Path: path}
+	i.Base, i.HasBase = g.j.Base(path)
+	live, err := g.dir.files().Lstat(path)
+	if err == nil && back.Observe(&i) == nil && !i.OnDisk.SameAsBase {
+		back.MakeNewer(path, live)
+	}
 }
 
 // The names in the root of a mirror that swaps are links through the one to the live generation.

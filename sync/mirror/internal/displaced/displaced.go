@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -194,6 +195,11 @@ func place(saved *tree.Tree, at string, to *tree.Tree, path string) error {
 	temp := layout.TempBeside(path)
 	if err := saved.Save(at, to, temp); err != nil {
 		return err
+	}
+	if replaced, err := to.Lstat(path); err == nil {
+		to.MakeNewer(temp, replaced)
+	} else { // the file of the rollout has just been removed
+		to.Touch(temp, plan.Stamp(time.Time{}, time.Now()))
 	}
 	return errors.Join(to.Move(temp, path), to.Sync())
 }

@@ -25,7 +25,7 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 		old = DefaultMode // other hosts do not have the mode that this one keeps, and the edit may be a secret
 	}
 	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
-	chosen := i.chmodded() && !i.OnDisk.ModTime.After(time.UnixMilli(i.Base.Version.HLC.Milli()))
+	chosen := i.chmodded() && !i.OnDisk.EditTime().After(time.UnixMilli(i.Base.Version.HLC.Milli()))
 	switch {
 	case i.OnDisk.Mode == old, i.OnDisk.Forced.Valid:
 		return 0

@@ -162,7 +162,7 @@ func (i *Item) RemoteChange() bool {
 
 // LocalWins reports whether the file was edited later than the source.
 func (i *Item) LocalWins() bool {
-	return i.OnDisk.ModTime.After(time.UnixMilli(i.Desired.Version.HLC.Milli()))
+	return i.OnDisk.EditTime().After(time.UnixMilli(i.Desired.Version.HLC.Milli()))
 }
 
 // Fingerprint identifies a state of a file: while it stays equal, the content has not changed. It is comparable.

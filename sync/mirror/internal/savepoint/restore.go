@@ -27,6 +27,9 @@ func (p *Point) Restore() (Restored, error) {
 	r := restorer{Point: p, trees: map[Root]*tree.Tree{}}
 	defer r.close()
 	keys := slices.Sorted(maps.Keys(p.entries))
+	for _, e := range p.entries {
+		r.makeNewer(e)
+	}
 	for _, key := range slices.Backward(keys) {
 		if err := r.do(p.entries[key], r.clear); err != nil {
 			return r.Restored, err
@@ -97,6 +100,30 @@ func (r *restorer) do(e entry, step func(*tree.Tree, entry) (changed bool, err e
 	}
 	r.Left = append(r.Left, err)
 	return nil
+}
+
+// makeNewer makes a kept file newer than the one that applications find in its place, so that they load it again.
+func (r *restorer) makeNewer(e entry) {
+	shown := e
+	if generation, below, _ := strings.Cut(e.Path, "/"); layout.IsGeneration(generation) {
+		shown.Path = below
+	}
+	if e.Kind != file || !r.isVisible(shown) {
+		return
+	}
+	t, err := r.tree(e.Root)
+	if err != nil {
+		return // the next steps report it
+	}
+	now, err := t.Shown(shown.Path)
+	saved, lost := r.files.Lstat(e.Saved)
+	if err != nil || lost != nil || now.ModTime().Equal(saved.ModTime()) {
+		return
+	}
+	r.files.MakeNewer(e.Saved, now)
+	if there, err := t.Lstat(e.Path); err == nil && shown.Path != e.Path && !fsys.SameFile(there, now) {
+		t.MakeNewer(e.Path, now) // its generation has stayed in the root, so the kept copy may not be needed
+	}
 }
 
 // clear removes what cannot stay at a path. What was below it is gone already.

@@ -195,8 +195,8 @@ func (t *Tree) Observe(i *plan.Item) error {
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		// It is not ours to read, so what is wanted replaces it. But a mode such as 0040 keeps even the owner from reading: then the
-		// file is as the mirror wrote it if it has the time that Stage gave it.
-		i.OnDisk.SameAsBase = i.HasBase && i.Base.Version.HLC != 0 && info.ModTime().Equal(i.Base.Version.HLC.Time())
+		// file is as the mirror wrote it if it has the time that the mirror gave it.
+		i.OnDisk.SameAsBase = i.HasBase && plan.IsTimeOf(i.Base.Version, info.ModTime())
 		return nil
 	}
 	return err
