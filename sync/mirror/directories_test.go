@@ -205,17 +205,52 @@ func TestUnwatchedDirectoriesAreNoted(t *testing.T) {
 	}
 }
 
-// A directory that was copied from another host ends like one that the mirror filled itself, unless it has settings of its own.
-func TestTakenOverDirectoryGoesWithItsFiles(t *testing.T) {
-	t.Parallel()
+// takenOverDirectories returns a mirror that has found its files in two directories, and has made a third.
+func takenOverDirectories(t *testing.T) *bench {
 	b := newBench(t)
 	for rel, mode := range map[string]fs.FileMode{"plain": 0o755, "private": 0o700} {
 		b.write(rel+"/a", "1")
 		must(t, os.Chmod(b.path(rel), mode), os.Chmod(b.path(rel+"/a"), 0o644))
 	}
-	b.src.write(put("/p/plain/a", "1"), put("/p/private/a", "1"), put("/p/b", "1"))
+	b.src.write(put("/p/b", "1"))
+	b.mustOnce() // the marker is no sign that the directories are the mirror's
+	b.src.write(put("/p/plain/a", "1"), put("/p/private/a", "1"), put("/p/made/a", "1"))
 	b.mustOnce()
-	b.src.write(del("/p/plain/a"), del("/p/private/a"))
+	return b
+}
+
+// PostgreSQL does not start without its conf.d.
+func TestTakenOverDirectoryOutlastsItsFiles(t *testing.T) {
+	t.Parallel()
+	b := takenOverDirectories(t)
+	b.src.write(del("/p/plain/a"), del("/p/private/a"), del("/p/made/a"))
 	b.mustOnce()
-	b.expect(map[string]string{"b": "1", "private/": ""})
+	b.expect(map[string]string{"b": "1", "plain/": "", "private/": ""})
+}
+
+func TestTakenOverDirectoryGivesWayToAFile(t *testing.T) {
+	t.Parallel()
+	for _, command := range [][]string{nil, {"true"}} {
+		b := takenOverDirectories(t)
+		b.opt.Check, b.opt.Trial = command, command
+		b.src.write(del("/p/plain/a"), put("/p/plain", "a file"))
+		b.mustOnce()
+		b.expect(b.src.tree())
+	}
+}
+
+func TestTakenOverDirectoryCanBeSwapped(t *testing.T) {
+	t.Parallel()
+	b := takenOverDirectories(t)
+	b.src.write(del("/p/private/a"))
+	b.mustOnce()
+	b.opt.Swap = SwapDirectory
+	b.src.write(put("/p/plain/a", "2"))
+	if got := steps(t, b.mirror()); got != "write /p/plain/a" {
+		t.Error(got)
+	}
+	b.mustOnce()
+	if got, err := os.ReadFile(b.path("plain/a")); string(got) != "2" {
+		t.Errorf("%q, %v", got, err)
+	}
 }

@@ -114,9 +114,10 @@ func (pl *placer) place(files []staged) error {
 }
 
 // takenOverDirs returns the directories in which the mirror found its own files before it had written any, as in a copy from another
-// host. They become its own, and go with their last file as they do there. A directory with settings of its own stays.
+// host. They become its own, and go with their last file as they do there. A directory with settings of its own stays. So does
+// any in ModePull, where it may belong to a package whose program does not start without it.
 func (pl *placer) takenOverDirs(files []staged) (dirs []string) {
-	if pl.o.swaps() {
+	if pl.o.swaps() || pl.o.Mode == ModePull {
 		return nil
 	}
 	seen := layout.NewSet(".")
@@ -337,19 +338,32 @@ func (pl *placer) inPlace(i plan.Item, b plan.Base, onTrial bool) bool {
 // writable returns the writes that can be done once p.RemoveFirst is gone.
 func (pl *placer) writable(p plan.Plan) ([]plan.Item, error) {
 	leaving := layout.NewSet(plan.Paths(p.RemoveFirst)...)
+	inTheWay := map[string]bool{} // by name in the root
 	return pl.filterItems(p.Write, func(i plan.Item) error {
 		err := pl.blocked(i, leaving)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
 			return err
 		}
-		willSwap := pl.o.swaps() && !pl.j.MadeDir(layout.First(i.Path)) // a preview makes no first generation
-		if pl.dir.hasLive() || willSwap {                               // the name in the root becomes a link
-			if info, err := pl.dir.top.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
-				return tree.ErrDirInWay
-			}
+		name := layout.First(i.Path)
+		if _, known := inTheWay[name]; !known {
+			inTheWay[name] = pl.blocksLink(name)
+		}
+		if inTheWay[name] {
+			return tree.ErrDirInWay
 		}
 		return nil
 	})
+}
+
+// blocksLink reports whether a directory has a name in the root that has to become a link.
+func (pl *placer) blocksLink(name string) bool {
+	if !pl.dir.hasLive() && !pl.o.swaps() {
+		return false
+	}
+	if info, err := pl.dir.top.Lstat(name); err != nil || !info.IsDir() {
+		return false
+	}
+	return pl.dir.hasLive() || !pl.mayBecomeLink(name) // a preview makes no first generation
 }
 
 // replace makes the change visible.

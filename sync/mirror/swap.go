@@ -316,19 +316,28 @@ func (g *generations) link(name string, force bool) error {
 	return nil
 }
 
-// replaceDir puts a link in place of a directory that the mirror made before it swapped, if it holds no files of others. For
-// an instant there is neither.
-func (g *generations) replaceDir(name string) error {
-	var below []string
-	ours := g.j.MadeDir(name)
-	err := g.dir.top.Walk(name, func(path string) error {
-		_, known := g.j.Base(path)
-		ours = ours && known
+// mayBecomeLink reports whether nothing is lost if a link takes the place of a directory in the root. It holds no files of others. If
+// the mirror did not make it, it also has no settings of its own, and has files of the mirror that nobody has edited.
+func (at *site) mayBecomeLink(name string) bool {
+	made, files := at.j.MadeDir(name), 0
+	err := at.dir.top.Walk(name, func(path string) error {
+		i := plan.Item{Path: path}
+		i.Base, i.HasBase = at.j.Base(path)
+		if !i.HasBase || !made && (at.dir.top.Observe(&i) != nil || i.Edited()) {
+			return tree.ErrDirInWay
+		}
+		files++
 		return nil
 	})
-	if err != nil || !ours {
-		return nil //nolint:nilerr // whatever it is, it stays, and is in the way of the files
+	return err == nil && (made || files > 0 && at.dir.top.IsPlainDir(name))
+}
+
+// replaceDir puts a link in place of a directory that the mirror filled before it swapped. For an instant there is neither.
+func (g *generations) replaceDir(name string) error {
+	if !g.mayBecomeLink(name) {
+		return nil // it stays, and is in the way of the files
 	}
+	var below []string
 	for d := range g.j.Dirs() {
 		if record.Covers(name, d) {
 			below = append(below, d)
