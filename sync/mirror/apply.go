@@ -156,6 +156,7 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 	if err := show(p, files); err != nil {
 		return err
 	}
+	a.placer.clearNext() // no command may find a file twice, or with a second hard link
 	if err := a.endMove(ctx, p); err != nil {
 		return err
 	}
@@ -178,7 +179,6 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 		return nil
 	}
 	if a.checker.inPlace() {
-		a.placer.clearNext()
 		if err := a.checker.checkPlaced(ctx, p); err != nil {
 			return err
 		}

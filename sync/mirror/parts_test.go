@@ -169,7 +169,7 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 	rb := &rollback{
 		site: b.at, ledger: b.ledger, commands: run, stepper: step.New(step.Options{Journal: b.at.j}),
 		loader:   &loader{site: b.at, commands: run},
-		restorer: &restorer{site: b.at, ledger: b.ledger, placer: &placer{site: b.at}},
+		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at}},
 	}
 	b.write("a", "good")
 	change := []staged{b.stage("a", "temp", "bad")}

@@ -19,6 +19,7 @@ import (
 type restorer struct {
 	site
 	ledger      *ledger
+	keeper      *keeper
 	placer      *placer
 	generations *generations
 }
@@ -99,6 +100,7 @@ func (rs *restorer) backUp(p plan.Plan, files []staged) error {
 // takeBack rolls a change back in the middle of a pass, so its paths have to be looked at again.
 func (rs *restorer) takeBack(trial []journal.Undo) error {
 	err := rs.undo(trial)
+	rs.keeper.conclude(err == nil) // before the next command: its copies are hard links to the files that are back
 	for _, t := range trial {
 		rs.todo.mark(t.Path)
 	}

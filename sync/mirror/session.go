@@ -85,6 +85,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	for _, next := range []func() error{
 		s.generations.openLive,
 		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
+		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,
@@ -152,7 +153,7 @@ func (s *session) markAll() {
 // sweep removes what crashes have left in the directories that we use.
 func (s *session) sweep() error {
 	defer s.dir.top.CloseDirs()
-	if err := errors.Join(s.dir.top.ClearDir(layout.NextDir), s.restorer.clearBackup()); err != nil { // nothing is on trial any more
+	if err := s.restorer.clearBackup(); err != nil { // nothing is on trial any more
 		return fmt.Errorf("sweep: %w", err)
 	}
 	made := s.j.Dirs()

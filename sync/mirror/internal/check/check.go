@@ -73,8 +73,10 @@ func (j *Job) On(ctx context.Context, files string) trigger.Result {
 // looks for the staged files itself.
 func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, blind string) {
 	staged, texts := view.Dir+"/"+view.Next, j.Command.Texts(maxScript)
+	stage := watchStage(view)
+	defer stage.close()
 	if slices.ContainsFunc(texts, j.compares) {
-		return j.On(ctx, staged), ""
+		return stage.advise(j.On(ctx, staged)), ""
 	}
 	looks, shown := slices.ContainsFunc(texts, namesStaged), view.StagedOutside()
 	if looks { // it gets the real path, which it may pass to anybody
@@ -84,16 +86,17 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 	if os.Geteuid() == 0 || !slices.ContainsFunc(texts, callsSudo) {
 		r, err = j.inSandbox(ctx, view, shown)
 	}
-	if err == nil {
-		return r, ""
+	switch {
+	case err == nil && looks:
+		return stage.advise(r), ""
+	case err == nil:
+		return j.repeatIfTripped(ctx, view, stage, r), ""
+	case looks:
+		return stage.advise(j.On(ctx, staged)), ""
+	case j.NeverBlind:
+		return trigger.Result{}, err.Error()
 	}
-	if !looks {
-		blind = err.Error()
-	}
-	if blind != "" && j.NeverBlind {
-		return trigger.Result{}, blind
-	}
-	return j.On(ctx, staged), blind
+	return j.On(ctx, staged), err.Error()
 }
 
 // errSudo: a user namespace maps no user to root.

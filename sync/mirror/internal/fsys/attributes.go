@@ -44,11 +44,37 @@ func KeepAttributes(from, to File, mode fs.FileMode) (lost []string) {
 		if now, err := getAttribute(staged, name); err == nil && slices.Equal(now, value) {
 			continue
 		}
-		if err := unix.Fsetxattr(int(staged.Fd()), name, value, 0); err != nil {
+		if strings.HasPrefix(name, nfs4Attributes) {
+			err = keepNFS4List(old, staged, name, value)
+		} else {
+			err = unix.Fsetxattr(int(staged.Fd()), name, value, 0)
+		}
+		if err != nil {
 			lost = append(lost, name)
 		}
 	}
 	return lost
+}
+
+// nfs4Attributes begins the names of the access control lists of NFS version 4. Every file there has one, and it includes the mode.
+const nfs4Attributes = "system.nfs4_"
+
+// keepNFS4List sets such a list without changing the mode of the staged file. It leaves the list out if the old mode lets others do
+// more: they could open the file before its mode is back.
+func keepNFS4List(old, staged *os.File, name string, list []byte) error {
+	was, err := old.Stat()
+	wanted, failed := staged.Stat()
+	if err != nil || failed != nil {
+		return errors.Join(err, failed)
+	}
+	if was.Mode()&^wanted.Mode()&0o077 != 0 {
+		return nil
+	}
+	err = unix.Fsetxattr(int(staged.Fd()), name, list, 0)
+	if err != nil || was.Mode().Perm() == wanted.Mode().Perm() { // on some servers, any chmod drops the list
+		return err
+	}
+	return staged.Chmod(wanted.Mode())
 }
 
 func getAttribute(f *os.File, name string) ([]byte, error) {

@@ -5,6 +5,8 @@
 // package's init and then becomes the check. A staged file is mounted over the one that it replaces. If names come or go, that
 // happens in an overlay whose changes stay in memory. The staged files and old generations are covered, so that a program
 // that reads all subdirectories finds each file once. Other processes see none of this, and no file of the mirror changes.
+//
+// Only an overlay can hide the name of the staging directory, too. But it drops what the check writes, so see Spec.Hide.
 package sandbox
 
 import (
@@ -35,13 +37,26 @@ type Spec struct {
 	Live string   `json:"live,omitempty"` // generation that they replace as a whole; empty: the files lie in the directory itself
 	Put  []string `json:"put"`            // files that are new or replaced; with Live, names that become links
 	Gone []string `json:"gone"`
-	// Outside is the absolute name for a directory that nobody else uses. If it is not empty, the check finds Next empty, and the staged
-	// files in StagedOutside.
+	// Outside is the absolute name for a directory that nobody else uses. If it is not empty, the check finds Next empty or not
+	// at all, and the staged files in StagedOutside.
 	Outside string `json:"outside,omitempty"`
+	// Hide asks for an overlay that hides Next, for a change that needs none. It requires Outside. A check that writes below Dir then
+	// fails with ExitFailed, because it could otherwise rely on its writes.
+	Hide bool `json:"hide,omitempty"`
 }
 
 // StagedOutside returns where the staged files are shown, see Spec.Outside.
 func (v *Spec) StagedOutside() string { return v.Outside + "/files" }
+
+// NeedsOverlay reports whether the change adds or removes names.
+func (v *Spec) NeedsOverlay() bool {
+	dir, err := os.OpenRoot(v.Dir)
+	if err != nil {
+		return true // it has none of the names
+	}
+	defer dir.Close() //nolint:errcheck // opened for reading
+	return v.renames(dir)
+}
 
 // Clean removes Spec.Outside after the check.
 func (v *Spec) Clean() {
@@ -71,7 +86,10 @@ func init() {
 		return
 	}
 	v := readSpec(os.Stdin)
-	v.mount()
+	upper := v.mount()
+	if v.Hide {
+		os.Exit(runWithoutWrites(os.Args[2:], upper))
+	}
 	fmt.Fprintln(os.Stderr, execCheck(os.Args[2:]))
 	os.Exit(127) // as a shell does
 }
@@ -82,10 +100,14 @@ func execCheck(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
+	if err := dropCapabilities(); err != nil {
 		return fmt.Errorf("give up capabilities: %w", err)
 	}
 	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // the operator wrote the command
+}
+
+func dropCapabilities() error {
+	return unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
 }
 
 // Encode returns the input of the second process: the spec, and behind it the input of the check.
@@ -111,6 +133,20 @@ func mustValue[T any](v T, err error) T {
 	return v
 }
 
+// runWithoutWrites runs a check as execCheck does, and returns its exit code. It fails if the check has passed, but has changed the overlay.
+func runWithoutWrites(args []string, upper *os.Root) int {
+	must(dropCapabilities())
+	check := exec.Command(args[0], args[1:]...) //nolint:gosec // the operator wrote the command
+	check.Stdin, check.Stdout, check.Stderr = os.Stdin, os.Stdout, os.Stderr
+	if check.Run() != nil {
+		return max(check.ProcessState.ExitCode(), 1)
+	}
+	if changed := mustValue(fs.ReadDir(upper.FS(), ".")); len(changed) > 1 { // one entry hides Next
+		return ExitFailed
+	}
+	return 0
+}
+
 // readSpec reads the spec, and leaves the rest of the input to the check.
 func readSpec(r io.Reader) (v Spec) {
 	var size [4]byte
@@ -121,12 +157,13 @@ func readSpec(r io.Reader) (v Spec) {
 	return v
 }
 
-// mount makes the mounts. It names only entries of open directories, so that no link leads out of them.
-func (v *Spec) mount() {
+// mount makes the mounts. It names only entries of open directories, so that no link leads out of them. It returns the upper layer of
+// the overlay; nil without one.
+func (v *Spec) mount() (upper *os.Root) {
 	dir := v.openDir()
 	next := mustValue(dir.OpenRoot(v.Next))
-	if v.renames(dir) {
-		v.overlay(dir, next)
+	if v.Hide || v.renames(dir) {
+		upper = v.overlay(dir, next)
 		dir = v.openDir()
 	}
 	for _, path := range v.Gone {
@@ -142,6 +179,7 @@ func (v *Spec) mount() {
 	if v.Outside != "" {
 		v.moveStage(next, dir)
 	}
+	return upper
 }
 
 // showGeneration puts the staged files in the place of the live generation, and hides the others.
@@ -167,7 +205,9 @@ func (v *Spec) moveStage(next, dir *os.Root) {
 	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
 	must(os.Mkdir(v.StagedOutside(), 0o700))
 	bind(next, ".", mustValue(os.OpenRoot(v.Outside)), layout.Name(v.StagedOutside()))
-	cover(dir, v.Next)
+	if _, err := dir.Lstat(v.Next); err == nil {
+		cover(dir, v.Next)
+	}
 }
 
 // cover mounts an empty directory over one that has files.
@@ -221,8 +261,8 @@ func showStaged(path string, next, dir *os.Root) {
 }
 
 // overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
-// kept in a file system in memory, over the staged files, which stay open.
-func (v *Spec) overlay(dir, next *os.Root) {
+// kept in a file system in memory, over the staged files, which stay open. It returns that upper layer.
+func (v *Spec) overlay(dir, next *os.Root) *os.Root {
 	before, mounts := mustValue(os.Getwd()), openMounts(dir)
 	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
 	lower, staged := mustValue(dir.Open(".")), mustValue(next.Open("."))
@@ -231,11 +271,19 @@ func (v *Spec) overlay(dir, next *os.Root) {
 	must(memory.Mkdir("upper", 0o700))
 	must(memory.Mkdir("work", 0o700))
 	upper, work := mustValue(memory.Open("upper")), mustValue(memory.Open("work"))
-	// The directory looks as it did. In a user namespace its owner may be one that we cannot name.
-	info := mustValue(lower.Stat())
-	st := info.Sys().(*syscall.Stat_t)
-	_ = upper.Chown(int(st.Uid), int(st.Gid))
-	must(upper.Chmod(info.Mode()))
+	layer := mustValue(memory.OpenRoot("upper"))
+	imitate(layer, ".", mustValue(lower.Stat()))
+	if os.Geteuid() != 0 && !v.Hide {
+		for _, path := range slices.Concat(v.Put, v.Gone) {
+			copyUp(dir, layer, layout.Parent(path))
+		}
+	}
+	if v.Outside != "" {
+		err := unix.Mknodat(int(upper.Fd()), v.Next, unix.S_IFCHR, 0) // a whiteout; before Linux 5.8 it needs CAP_MKNOD
+		if v.Hide {
+			must(err)
+		}
+	}
 	options := "lowerdir=" + fdPath(lower) + ",upperdir=" + fdPath(upper) + ",workdir=" + fdPath(work)
 	if os.Geteuid() != 0 {
 		options += ",userxattr"
@@ -246,6 +294,35 @@ func (v *Spec) overlay(dir, next *os.Root) {
 		attach(at, fdPath(f), v.Dir+"/"+at, "", unix.MS_BIND|unix.MS_REC, "")
 	}
 	must(os.Chdir(before))
+	return layer
+}
+
+// imitate makes a directory of the upper layer look like the real one, as far as the process may. In a user namespace the owner may be
+// one that it cannot name, and a service may not set the setgid bit.
+func imitate(upper *os.Root, dir string, info fs.FileInfo) {
+	st := info.Sys().(*syscall.Stat_t)
+	_ = upper.Chown(dir, int(st.Uid), int(st.Gid))
+	if upper.Chmod(dir, info.Mode()) != nil {
+		must(upper.Chmod(dir, info.Mode()&^(fs.ModeSetgid|fs.ModeSetuid)))
+	}
+}
+
+// copyUp makes a directory and its parents in the upper layer, and reports whether the lower one has it. The kernel refuses to do so for
+// a group that the user namespace lacks, such as that of a setgid directory.
+func copyUp(lower, upper *os.Root, dir string) bool {
+	if _, err := upper.Lstat(dir); err == nil {
+		return true
+	}
+	if !copyUp(lower, upper, layout.Parent(dir)) {
+		return false
+	}
+	info, err := lower.Lstat(dir)
+	if err != nil || !info.IsDir() {
+		return false
+	}
+	must(upper.Mkdir(dir, 0o700))
+	imitate(upper, dir, info)
+	return true
 }
 
 // openMounts opens what is mounted below a directory, without what is mounted below that.

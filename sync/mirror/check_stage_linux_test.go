@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/trigger"
+)
+
+// readsEveryName is a check like promtool's for rules/*. It does not say why it fails.
+const readsEveryName = `ls -A | xargs cat >/dev/null 2>&1`
+
+// checkedBench returns a mirror with the file a, and a check that runs in its directory from now on.
+func checkedBench(t *testing.T, check string) *bench {
+	t.Helper()
+	mount := `cd "$0" && mount -t tmpfs x . && cd "$0" && mkdir l u w && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w x l`
+	if out, err := exec.Command("unshare", "-rm", "sh", "-c", mount, t.TempDir()).CombinedOutput(); err != nil {
+		t.Skipf("no overlays: %v: %s", err, out)
+	}
+	b := newBench(t)
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	b.opt.Check = shell("cd '" + b.dir + "' && " + check)
+	return b
+}
+
+func TestCheckDoesNotTripOverTheStagingDirectory(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, readsEveryName+" && ! grep bad *")
+	for _, change := range []op{put("/p/a", "2"), put("/p/new", "1"), del("/p/new")} {
+		b.src.write(change)
+		b.mustOnce()
+	}
+	b.src.write(put("/p/a", "bad line"))
+	if err := b.once(); err == nil || !strings.Contains(err.Error(), "bad line") || strings.Contains(err.Error(), "check_in_place") {
+		t.Error(err)
+	}
+	b.expect(map[string]string{"a": "2"})
+}
+
+func TestCheckMayBuildFiles(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "ls && cp a a.db")
+	b.src.write(put("/p/a", "2"))
+	b.mustOnce()
+	b.expect(map[string]string{"a": "2", "a.db": "2"})
+}
+
+func TestCheckThatListsNothingFailsOnce(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "cat a >> ../runs && false")
+	b.src.write(put("/p/a", "2"))
+	err := b.once()
+	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "2" {
+		t.Errorf("%q, %v", runs, err)
+	}
+}
+
+func TestCheckThatHasToSeeTheStagingDirectoryGetsAdvice(t *testing.T) {
+	t.Parallel()
+	for name, more := range map[string]string{"writes": "cp a a.db", "variable": `test -f "$SYNCAGENT_STAGED/a"`, "no overlays": "true"} {
+		b := checkedBench(t, readsEveryName+" && "+more)
+		b.src.write(put("/p/a", "2"))
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			if name == "no overlays" && bytes.Contains(stdin, []byte(`"hide":true`)) {
+				return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "no such device"), Err: errors.New("exit status 125")}
+			}
+			return runCommand(ctx, c, stdin, env)
+		}
+		if err := m.Once(t.Context()); err == nil || !strings.Contains(err.Error(), "check_in_place") {
+			t.Errorf("%s: %v", name, err)
+		}
+		b.expect(map[string]string{"a": "1"})
+		b.opt.CheckInPlace = true
+		b.mustOnce()
+	}
+}
+
+// Apache reads all subdirectories, and cron ignores a file with two links.
+func TestCommandFindsNoStagedFilesOrHardLinks(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.write("job", "stock")
+	b.src.write(put("/p/unchanged", "1"))
+	b.mustOnce()
+	b.opt.Check = []string{"true"}
+	b.opt.Trial = shell("cd '" + b.dir + "'; (find . -name '*-next' -o -type f -links +1; cat job) >> ../seen; ! grep -q bad job")
+	b.src.write(put("/p/job", "bad"))
+	err := b.once()
+	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "badstock" {
+		t.Errorf("the command saw %q: %v", seen, err)
+	}
+}
