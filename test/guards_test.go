@@ -193,6 +193,8 @@ var guards = []guard{
 	{"two lost hosts hold a change", `case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):`, `case false:`,
 		"TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts", "host 3 saw"},
 	// What a mirror does to the files of a host.
+	{"the owner of a file that has replaced a secret", `next.Doubted = true`, `next.Doubted = false`,
+		"TestNobodyGetsASecretByReplacingItsFile", "after a replacement"},
 	{"links above a mirror", `if err := safepath.Check(o.Path); err != nil {`, `if err := safepath.Check("/"); err != nil {`,
 		"TestG8_LinkOfAnotherUserAboveTheRootHalts", ""},
 	{"links to the directories of a mirror", `return d.folder(safepath.OpenRoot(path))`, `return d.folder(os.OpenRoot(path))`,

@@ -40,7 +40,8 @@ const (
 // and may run beside a running mirror. Errors: those of the source and of the disk, and ErrHalted.
 func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 	if m.formerPrefix() != "" {
-		return m.PreviewReset(ctx)
+		unused := journal.Empty()
+		return m.preview(ctx, unused, true, m.continuation(unused))
 	}
 	j, err := journal.Peek(m.disk, m.journalPath)
 	if err != nil {

@@ -102,8 +102,10 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 	how := m.continuation(j)
 	if asked || j.Removed() || how == startsOver {
 		m.o.Log.Info("the mirror starts anew, as the owner of nothing in its directory", "dir", m.o.Dir, "asked", asked)
-		startOver := j.StartOver
-		if !asked && !j.Removed() && m.o.canHoldBack() {
+		startOver := j.StartInNewDir
+		if asked || j.Removed() {
+			startOver = j.StartOver
+		} else if m.o.canHoldBack() {
 			startOver = j.StartRefill
 		}
 		if err := startOver(); err != nil {

@@ -71,7 +71,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if err != nil {
 		return nil, "", err
 	}
-	unused := j.Summary().Header.ID == "" // openRoot may start over
+	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	root, err := m.openRoot(j, s.owner.numbers())
 	if err != nil {
 		return nil, "", err

@@ -144,20 +144,27 @@ func (pl *placer) inheritAttributes(i plan.Item, s succession, staged fsys.File)
 	}
 }
 
-// reportLostOwner reports a file as long as it lacks the owner or group that the process could not give it. A single run only
-// warns, since scripts rely on its exit code, unless its one file is private.
+// reportLostOwner reports a file as long as it lacks the owner or group that the process could not give it. That is only a note
+// if nobody has lost access. A single run only warns too, since scripts rely on its exit code, unless its one file is private.
 func (at *site) reportLostOwner(path string, k plan.Kept) {
 	if !k.Lost {
 		return
 	}
 	now, _ := at.dir.files().Predecessor(path, at.makersOfRoot)
 	if !now.Valid || at.dir.top.HasOwner(now.UID, now.GID, k) {
+		at.todo.forgetLostOwner(path)
 		return
 	}
 	why := fmt.Sprintf("the file is written, but this process may not keep its owner %s, so it belongs to %s",
 		ownerName(k.UID, k.GID), ownerName(now.UID, now.GID))
 	onePrivateFile := at.o.File != "" && now.Mode&0o004 == 0
-	if at.once && !onePrivateFile {
+	if at.dir.ids.user >= 0 { // what the settings choose is not lost
+		k.UID = now.UID
+	}
+	if at.dir.ids.group >= 0 {
+		k.GID = now.GID
+	}
+	if !k.LosesAccess(now.Attrs) || at.once && !onePrivateFile {
 		at.todo.noteLostOwner(path, why)
 		return
 	}

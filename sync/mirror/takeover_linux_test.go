@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -90,6 +91,38 @@ func TestNobodyGetsASecretByMakingItsFile(t *testing.T) {
 	}
 }
 
+// The owner of the directory puts a file of its own in place of a secret, and waits for the next one.
+func TestNobodyGetsASecretByReplacingItsFile(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for _, opt := range []Options{{Drift: DriftKeep}, {File: "key"}} {
+		b := newBench(t)
+		b.opt.Drift, b.opt.File = opt.Drift, opt.File
+		b.src.write(putMode("/p/key", "secret", 0o600))
+		b.mustOnce()
+		must(t, os.Chown(b.dir, 7, 8), os.Remove(b.path("key")))
+		b.existing("key", "", 7, 8, 0o600)
+		b.src.write(putMode("/p/key", "next secret", 0o600))
+		b.mustOnce()
+		b.expectAttrs("after a replacement", "key", "0:0 0600")
+	}
+}
+
+func TestKeptAttributesOutlastTheDirectory(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for _, trial := range [][]string{nil, {"true"}} {
+		b := newBench(t)
+		b.opt.Trial = trial
+		b.existing("d/a", "1", 0, 8, 0o640)
+		b.src.write(put("/p/d/a", "1"))
+		b.mustOnce()
+		must(t, os.RemoveAll(b.dir))
+		b.mustOnce()
+		b.expectAttrs("in the new directory", "d/a", "0:8 0640")
+	}
+}
+
 // groupsOnlyDisk lets the process set the group of a file, but not its owner.
 type (
 	groupsOnlyDisk struct{ fsys.OS }
@@ -158,6 +191,20 @@ func TestOwnerThatCannotBeKeptIsReported(t *testing.T) {
 	}
 	b.opt.Owner = "0"
 	expectWarning("with an owner", false)
+}
+
+func TestLostOwnerIsAFailureOnlyWithLostAccess(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for mode, want := range map[fs.FileMode]State{0o444: StateOK, 0o640: StateIncomplete} {
+		b := newBench(t)
+		b.existing("a", "1", 7, 8, mode)
+		b.src.write(put("/p/a", "2"))
+		m := b.mirror()
+		m.disk = groupsOnlyDisk{}
+		b.start(m)
+		eventually(t, "the state is "+string(want), func() bool { return m.Status().State == want })
+	}
 }
 
 func TestOwnerThatARollbackLosesIsReported(t *testing.T) {
@@ -264,4 +311,46 @@ func TestFilesBeforeTheFirstRunAreNoEdits(t *testing.T) {
 		want["default"] = "made later"
 		b.expectSource(want)
 	}
+}
+
+func TestFirstRunHoldsRemovals(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ deleted, others int }{{2, 0}, {21, 2}} {
+		b := pushBench(t, ModeBoth)
+		for n := range c.deleted + c.others {
+			b.write(fmt.Sprint(n), "in use")
+			b.src.write(put(fmt.Sprint("/p/", n), "in use"))
+			if n < c.deleted {
+				b.src.write(del(fmt.Sprint("/p/", n)))
+			}
+		}
+		before := b.files()
+		for range 2 {
+			if err := b.twoWay().Once(t.Context()); !errors.Is(err, ErrHeld) {
+				t.Errorf("%+v: %v", c, err)
+			}
+			b.expect(before)
+		}
+		b.opt.MaxDelete = 1
+		b.push()
+		if kept := b.keptFiles(); len(kept) != c.deleted {
+			t.Errorf("%+v: kept are %q", c, kept)
+		}
+	}
+}
+
+func TestRunUnderAnInheritedNameIsAFirstRun(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.src.write(put("/p/old/a", "production"))
+	b.write("a", "stock")
+	must(t, os.Chtimes(b.path("a"), time.Time{}, time.Now().Add(time.Minute)))
+	b.opt.Pattern, b.opt.Prefix = "/p/{self}", "/p/new"
+	b.push()
+	b.opt.Prefix = "/p/old"
+	if got := steps(t, b.twoWay()); got != "replace /p/old/a" {
+		t.Error(got)
+	}
+	b.push()
+	b.expect(map[string]string{"a": "production"})
 }

@@ -54,6 +54,7 @@ func (f *findings) noteTaken(path, by string)             { f.taken[path] = by }
 func (f *findings) noteLoose(path string)                 { f.loose[path] = true }
 func (f *findings) noteLostAttributes(path, which string) { f.lostAttributes[path] = which }
 func (f *findings) noteLostOwner(path, why string)        { f.lostOwners[path] = why }
+func (f *findings) forgetLostOwner(path string)           { delete(f.lostOwners, path) }
 func (f *findings) forgetDrift()                          { clear(f.drifted) }
 
 // forgetLostAttributes ends the notes about a file that is written again.

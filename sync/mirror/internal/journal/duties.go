@@ -261,7 +261,7 @@ func (l *state) writeDuties(add func(Record)) {
 
 // lost returns the state after the directory was lost: no files, but the last good state to fill it with, and what was refused.
 func (l *state) lost() *state {
-	next := newState()
+	next := l.onlyKept()
 	next.Fill, next.absent, next.good, next.rollouts = l.Fill, l.absent, maps.Clone(l.good), l.rollouts
 	if l.Fill != Filled {
 		return next

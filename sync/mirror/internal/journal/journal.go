@@ -417,7 +417,10 @@ func (j *Journal) Removed() bool {
 // StartOver forgets everything except the changes that triggers have to see.
 func (j *Journal) StartOver() error { return j.startOver(func(*state) *state { return newState() }) }
 
-// StartRefill is StartOver for a directory that was lost. It keeps the last good state and the refusals.
+// StartInNewDir is StartOver for a directory that was lost. Files that come back get their kept owner and mode again.
+func (j *Journal) StartInNewDir() error { return j.startOver((*state).onlyKept) }
+
+// StartRefill is StartInNewDir that also keeps the last good state and the refusals.
 func (j *Journal) StartRefill() error { return j.startOver((*state).lost) }
 
 func (j *Journal) startOver(from func(*state) *state) error {

@@ -1,6 +1,10 @@
 package journal
 
-import "syncagent/sync/mirror/internal/plan"
+import (
+	"maps"
+
+	"syncagent/sync/mirror/internal/plan"
+)
 
 // A file that is removed may come back: its value is restored, or a rollout is taken back. It then needs its owner and mode again.
 
@@ -23,4 +27,16 @@ func (l *state) dropBase(path string) {
 		l.removed[path] = k
 	}
 	delete(l.base, path)
+}
+
+// onlyKept returns a new state that knows only what the files keep. They are about to come back, so maxRemoved does not apply.
+func (l *state) onlyKept() *state {
+	next := newState()
+	maps.Copy(next.removed, l.removed)
+	for path, b := range l.base {
+		if b.Kept != (plan.Kept{}) {
+			next.removed[path] = b.Kept
+		}
+	}
+	return next
 }

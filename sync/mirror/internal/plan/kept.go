@@ -67,6 +67,14 @@ func (k Kept) WithModeOf(old Predecessor) Kept {
 // Owns reports whether a version gets the kept owner and group.
 func (k Kept) Owns(d Desired) bool { return k.Owned && !(k.Doubted && d.Private()) }
 
+// LosesAccess reports whether somebody may have fewer rights to a file than if it had the kept owner and group. Root needs none.
+func (k Kept) LosesAccess(now Attrs) bool {
+	owner, group, others := now.Mode>>6&7, now.Mode>>3&7, now.Mode&7
+	ownerLoses := now.UID != k.UID && k.UID != 0 && owner&^(group&others) != 0
+	groupLoses := now.GID != k.GID && group != others
+	return ownerLoses || groupLoses
+}
+
 // ModeFor returns the mode of the file of a version.
 func (k Kept) ModeFor(d Desired) fs.FileMode {
 	switch {

@@ -112,7 +112,6 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		if edited {
 			i = i.asEdit()
 		}
-		i.Confirmed = i.Confirmed || i.WasThere() // such a file is set aside, so its removal loses nothing
 		a := r.decide(i)
 		if edited && (a == nothing || a == keep) {
 			p.Edited = append(p.Edited, i)
