@@ -15,6 +15,7 @@ import (
 // ledger records in the journal what has become of files, and keeps those changes until the triggers are notified.
 type ledger struct {
 	site
+	rewrites rewrites
 
 	changes   []trigger.Change // in place, triggers not notified yet
 	withholds bool             // files move for a check in place, and no trigger may learn of it
@@ -54,7 +55,11 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 		return err
 	}
 	fault.Point("mirror.settled")
+	var edited []plan.Item
 	for _, f := range files {
+		if f.temp != "" && localEdit(f.item) != "" {
+			edited = append(edited, f.item)
+		}
 		l.todo.done(f.item.Path)
 		if f.base.Forced.Valid && !slices.Contains(o.Failed, f.item.Path) {
 			l.noteForced(f.item.Path, f.base.Forced)
@@ -65,6 +70,7 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 		l.todo.done(g.Path)
 		l.dir.forgetContent(g.Path)
 	}
+	l.noteUndone(edited)
 	l.changes = append(l.changes, changes...)
 	return nil
 }

@@ -81,7 +81,7 @@
 //	ownership    the numbers of owner and group                          owner.go
 //	renewals     keeps renewals from starting a pass                     renewal.go
 //	arrivals     changes of the source that no pass has taken            arrivals.go, inbox.go
-//	ledger       records outcomes, and notifies the triggers             ledger.go
+//	ledger       records outcomes, and notifies the triggers             ledger.go, drift.go
 //	fetcher      reads from the source                                   fetch.go
 //	settler      local changes that are not complete yet                 push_quiet.go
 //	mountGuard   file systems that come and go below the root            mounts.go
@@ -179,6 +179,7 @@ type Mirror struct {
 type runState struct {
 	verified map[string]plan.Fingerprint
 	feedback feedbacks
+	rewrites rewrites
 	tooLarge map[string]refusedFile // by path
 	series   series
 	settings *settingsTrial // nil: they are not on trial

@@ -120,6 +120,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		},
 		wake: make(chan struct{}, 1),
 	}
+	m.rewrites = rewrites{}
 	m.commands = commandLog{triggers: m.o.Triggers}
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)

@@ -61,7 +61,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.renewals = newRenewals()
 	s.arrivals = &arrivals{site: at, renewals: s.renewals}
 	s.owner = newOwnership(o, m.lookUp, &m.ids)
-	s.ledger = &ledger{site: at}
+	s.ledger = &ledger{site: at, rewrites: m.rewrites}
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}

@@ -36,6 +36,7 @@ func (pl *placer) removeFiles(remove, forget []plan.Item) error {
 		}
 	}
 	fault.Point("mirror.removed")
+	pl.ledger.noteUndone(remove)
 	for _, i := range forget {
 		gone(i)
 	}

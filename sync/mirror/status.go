@@ -266,7 +266,7 @@ func (s *session) notes() (notes []string) {
 	if why := s.board.get().Unchecked; why != "" {
 		notes = append(notes, why)
 	}
-	return notes
+	return append(notes, s.ledger.rewriteNotes()...)
 }
 
 // Progress says how far a mirror is with one path.

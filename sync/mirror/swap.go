@@ -100,7 +100,11 @@ func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool)
 		}
 		n.Undo, n.Live = g.j.Undos(paths), checked // it is shown as a whole, or not at all
 	}
-	return g.show(n, files, o)
+	if err := g.show(n, files, o); err != nil {
+		return err
+	}
+	g.ledger.noteUndone(p.Removals())
+	return nil
 }
 
 // saveTakenOver adds the files of others that links are about to replace to the live generation, so that a rollback shows them again.

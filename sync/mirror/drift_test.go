@@ -1,0 +1,65 @@
+package mirror
+
+import (
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestUndoneEditIsLogged(t *testing.T) {
+	t.Parallel()
+	for _, opt := range []Options{{}, {Swap: SwapDirectory}, {Trial: []string{"true"}}} {
+		b := newBench(t)
+		var log strings.Builder
+		b.opt.Swap, b.opt.Trial, b.opt.Log = opt.Swap, opt.Trial, slog.New(slog.NewTextHandler(&log, nil))
+		lines := map[string]int{"edited": 1, "removed": 1, "chmod": 1, "replaced": 1, "deleted": 1, "updated": 0, "dropped": 0}
+		for name := range lines {
+			b.src.write(put("/p/d/"+name, "1"))
+		}
+		b.mustOnce()
+		for _, name := range []string{"edited", "replaced", "deleted"} {
+			b.write("d/"+name, "a secret")
+		}
+		must(t, os.Remove(b.path("d/removed")), os.Chmod(b.path("d/chmod"), 0o600))
+		b.src.write(put("/p/d/replaced", "2"), del("/p/d/deleted"), putMode("/p/d/updated", "2", 0o600), del("/p/d/dropped"))
+		b.mustOnce()
+		b.mustOnce()
+		for name, want := range lines {
+			if got := strings.Count(log.String(), "path=d/"+name); got != want {
+				t.Errorf("%d lines for %s in:\n%s", got, name, &log)
+			}
+		}
+		if strings.Contains(log.String(), "secret") {
+			t.Error(&log)
+		}
+	}
+}
+
+func TestFileThatACommandKeepsRewritingIsNamed(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/map", "2"), put("/p/map.db", "1"))
+	b.opt.Trial = []string{"cp", b.path("map"), b.path("map.db")}
+	m := b.run()
+	eventually(t, "the status names the file", func() bool {
+		notes := m.Status().Notes
+		return len(notes) == 1 && strings.HasPrefix(notes[0], "map.db ") && strings.Contains(notes[0], "exclude")
+	})
+}
+
+func TestSeriesOfRewritesBeginsAndEnds(t *testing.T) {
+	t.Parallel()
+	r, now := rewrites{}, time.Now()
+	for _, want := range []int{0, 0, 1, 1} {
+		now = now.Add(5 * time.Minute)
+		r.add("a", now)
+		if got := r.frequent(now); len(got) != want {
+			t.Errorf("%v: %q", r, got)
+		}
+	}
+	if got := r.frequent(now.Add(11 * time.Minute)); len(got)+len(r) > 0 {
+		t.Errorf("%v: %q", r, got)
+	}
+}
