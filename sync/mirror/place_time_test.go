@@ -114,3 +114,21 @@ func TestTimeOfARollbackIsNoEdit(t *testing.T) {
 		t.Errorf("the source has %q, and the copies are %q", got, copies)
 	}
 }
+
+func TestFileOfASavepointIsNewerThanThatOfItsTrial(t *testing.T) {
+	t.Parallel()
+	for _, swaps := range [][2]Swap{{SwapFiles, SwapFiles}, {SwapFiles, SwapDirectory}, {SwapDirectory, SwapFiles}, {SwapDirectory, SwapDirectory}} {
+		b := newBench(t)
+		b.opt.Swap = swaps[0]
+		b.src.write(put("/p/d/a", "1"), put("/p/same", "1"))
+		b.mustOnce()
+		b.opt.Swap = swaps[1]
+		b.src.write(put("/p/d/a", "2"))
+		b.tryOut(false)
+		tried, same := b.modTime("d/a"), b.modTime("same")
+		_, err := StateDir(b.state).Restore()
+		if err != nil || !b.modTime("d/a").After(tried) || !b.modTime("same").Equal(same) {
+			t.Errorf("%v: the times are %v and %v: %v", swaps, b.modTime("d/a"), b.modTime("same"), err)
+		}
+	}
+}
