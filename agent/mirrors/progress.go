@@ -117,6 +117,7 @@ func notFollowing(why string) fileState {
 func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, mirrored bool) {
 	used, text, mirrored := one.template.Uses(path)
 	s, _ = one.Progress(one.template.Path())
+	s.Unmanaged = false                              // its file is not that of the value
 	if len(s.MadeOf) > 0 && s.MadeOf[path] == used { // the file has this value, whatever becomes of a later text
 		text, s = s.Version, one.WithVerdictOn(path, s)
 	}
@@ -167,6 +168,8 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 		return at(progress.StageNone, of+f.Fault)
 	case !there || !current || f.Trial:
 		return at(progress.StageNone, "")
+	case f.Unmanaged && !q.visible && !q.rollouts: // a rollout asks only whether its change does harm
+		return at(progress.StageNone, of+whyUnmanaged(&f.fileState))
 	case f.Unchecked:
 		return at(progress.StageNone, of+"its check could not see the new files; set check_in_place there")
 	}
@@ -196,6 +199,14 @@ func (q question) concerns(f *fileState) bool {
 	}
 	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
 	return !ofRemoval || !q.rollouts || !q.visible
+}
+
+// whyUnmanaged says why the file of a deleted value stays.
+func whyUnmanaged(f *fileState) string {
+	if f.Fault != "" && f.FaultOf.IsZero() && !f.Kind.Holds() { // the text of a hold may name other paths
+		return "the file is still there: " + f.Fault
+	}
+	return "the file is still there, because the mirror did not write it: remove it on that host"
 }
 
 // targetsOf returns a list in which the paths that rollouts change stand for the paths of those rollouts, as in rolloutProgress.

@@ -209,7 +209,7 @@ func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Lo
 type agentSocket struct {
 	apiv1connect.MirrorsClient
 	set     *Set
-	earlier bool // the service is told to report in the form of the last release
+	earlier bool // the service is told to report in the form of a release without verdicts
 }
 
 func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
@@ -218,7 +218,7 @@ func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.
 	}
 	answer, err := a.set.Report(ctx, proto.CloneOf(r.Msg))
 	if err == nil && a.earlier {
-		answer.Revision = reportRevision - 1
+		answer.Revision = verdictRevision - 1
 	}
 	return kv.Respond(answer, err)
 }

@@ -22,9 +22,19 @@ import (
 // inPlace stands for the number of a change whose files an earlier release has in place.
 const inPlace = 1
 
+// verdictRevision is the first revision of reports that has verdicts.
+const verdictRevision = 4
+
 // forEarlierAgent removes from a report what an agent of that revision would refuse, and adds what it has in place of that.
 func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress.LastTry) {
 	if revision >= reportRevision {
+		return
+	}
+	for _, a := range r.GetAnswers() {
+		a.Unmanaged = false
+	}
+	if revision >= verdictRevision {
+		r.Revision = revision
 		return
 	}
 	r.Revision, r.State = 0, nil

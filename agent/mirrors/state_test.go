@@ -185,7 +185,7 @@ func TestServiceReportsToAgentsOfAllRevisions(t *testing.T) {
 			_ = one.Serve(ctx, &client.Client{Mirrors: a})
 			last := a.reports[len(a.reports)-1]
 			signedOff := slices.ContainsFunc(a.reports, (*apiv1.ReportMirrorRequest).GetEnded)
-			if len(a.reports) < 10 || signedOff != signsOff || (last.GetState().GetJournal() != "") != (revision == reportRevision) {
+			if len(a.reports) < 10 || signedOff != signsOff || (last.GetState().GetJournal() != "") != (revision >= verdictRevision) {
 				t.Errorf("revision %d: %d reports, the last %v", revision, len(a.reports), last)
 			}
 		})

@@ -67,7 +67,7 @@
 // settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
 // methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
-// which owner and mode a file keeps.
+// which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
 //
 // # Parts
 //

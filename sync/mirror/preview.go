@@ -39,13 +39,20 @@ const (
 // Preview returns what Once would do now, in the order of the paths. It changes nothing, neither on disk nor in the journal,
 // and may run beside a running mirror. Errors: those of the source and of the disk, and ErrHalted.
 func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
+	steps, _, err := m.PreviewWithUnmanaged(ctx)
+	return steps, err
+}
+
+// PreviewWithUnmanaged is Preview that also returns the files without a value that ModePull would leave in the directory, sorted. Excluded
+// files and those of other mirrors are not among them.
+func (m *Mirror) PreviewWithUnmanaged(ctx context.Context) (steps []Step, unmanaged []string, err error) {
 	if m.formerPrefix() != "" {
 		unused := journal.Empty()
 		return m.preview(ctx, unused, true, m.continuation(unused))
 	}
 	j, err := journal.Peek(m.disk, m.journalPath)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	how := m.continuation(j)
 	if how == startsOver {
@@ -55,16 +62,16 @@ func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 }
 
 // preview returns what a mirror with this journal would do; takeOver is as in rootdir.Options.
-func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool, next continuation) ([]Step, error) {
+func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool, next continuation) (steps []Step, unmanaged []string, err error) {
 	s := m.newSession(j, forPreview)
 	if _, err := s.list(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	how := m.rootOptions(j)
 	how.TakeOver, how.Renew, how.ReadOnly = takeOver, next == continues, true
 	root, err := rootdir.Open(how)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	s.dir.attach(root, s.owner.numbers(), map[string]plan.Fingerprint{})
 	defer s.dir.closeDirs()
@@ -72,25 +79,29 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool,
 		defer s.dir.root.Close() //nolint:errcheck // opened for reading
 		defer s.dir.closeLive()
 		if err := s.generations.openLive(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		var found journal.Record
 		first := j.Summary().Header.ID == "" && next != startsOver
 		if err := s.adoptFiles(&found, first); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if err := errors.Join(j.Append(found), s.generations.openLive()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if err := errors.Join(s.compareMounts(nil), s.scan()); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	p, err := s.plan(ctx, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return s.steps(ctx, p)
+	steps, err = s.steps(ctx, p)
+	if err == nil && m.o.Mode == ModePull {
+		unmanaged = m.unmanagedAfter(s, steps)
+	}
+	return steps, unmanaged, err
 }
 
 // steps returns the steps of a plan. A file that has the wanted content, mode and owner already is no step.

@@ -149,7 +149,8 @@ func (s *session) noteRoot() error {
 
 // PreviewReset returns what the mirror would do after Reset. Errors: ErrHalted if it would stay halted; those of Preview.
 func (m *Mirror) PreviewReset(ctx context.Context) ([]Step, error) {
-	return m.preview(ctx, journal.Empty(), true, startsOver)
+	steps, _, err := m.preview(ctx, journal.Empty(), true, startsOver)
+	return steps, err
 }
 
 // Reset has a halted mirror start anew with its directory as it is now, as the owner of nothing in it. Depending on the mode

@@ -275,6 +275,8 @@ type Progress struct {
 	Version record.Version
 	// Missing reports whether the file that the mirror put there is gone or was changed, or the mirror is halted.
 	Missing bool
+	// Unmanaged reports whether there is a file although Version is zero. The mirror does not remove it when its value is deleted.
+	Unmanaged bool
 	// Trial reports whether the change that brought it may still be rolled back.
 	Trial bool
 	// Unchecked reports whether the check has not passed the files, because it could not see them.
@@ -348,6 +350,9 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
+	if p.Version.IsZero() {
+		p = m.withUnmanaged(j, rel, p)
+	}
 	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
 		p.Missing = true
 		if m.continuation(j) == halts { // else it comes back by itself

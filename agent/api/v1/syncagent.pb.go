@@ -9859,6 +9859,8 @@ type MirrorAnswer struct {
 	Next    *Verdict `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
 	// Revision 4: what kind of fault it is, as progress.FaultKind.
 	FaultKind uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
+	// Revision 5: there is a file although file_version is empty, and the mirror leaves it there.
+	Unmanaged bool `protobuf:"varint,14,opt,name=unmanaged,proto3" json:"unmanaged,omitempty"`
 	// The value is not live, and is tried without the stopped change.
 	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9984,6 +9986,13 @@ func (x *MirrorAnswer) GetFaultKind() uint32 {
 		return x.FaultKind
 	}
 	return 0
+}
+
+func (x *MirrorAnswer) GetUnmanaged() bool {
+	if x != nil {
+		return x.Unmanaged
+	}
+	return false
 }
 
 func (x *MirrorAnswer) GetAside() bool {
@@ -11163,7 +11172,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xad\x03\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xcb\x03\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -11179,7 +11188,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\averdict\x18\v \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12)\n" +
 	"\x04next\x18\f \x01(\v2\x15.syncagent.v1.VerdictR\x04next\x12\x1d\n" +
 	"\n" +
-	"fault_kind\x18\r \x01(\rR\tfaultKind\x12\x14\n" +
+	"fault_kind\x18\r \x01(\rR\tfaultKind\x12\x1c\n" +
+	"\tunmanaged\x18\x0e \x01(\bR\tunmanaged\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +

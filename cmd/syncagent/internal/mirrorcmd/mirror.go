@@ -78,7 +78,7 @@ is 6 if more than half of the files (and more than 20) would be removed, or if f
 from the store without a known deletion. --dry-run prints what --once would do: write, remove,
 replace (a file of another tool, which is kept aside), hold (a removal that needs confirmation),
 keep (a local change), skip (a path that cannot be a file), or put and delete (in the store). It
-also names each change of a mode or owner.
+also names each change of a mode or owner and, on standard error, the files that stay unmanaged.
 
 --include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
 "web/**" (from the top). Other files are left alone.
@@ -310,7 +310,7 @@ func checkPlace(env *cli.Env, path string, taken ...string) error {
 
 // previewMirror prints what the mirror would change.
 func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
-	steps, err := m.Preview(ctx)
+	steps, unmanaged, err := m.PreviewWithUnmanaged(ctx)
 	if err != nil {
 		return mirrorFailure(err)
 	}
@@ -323,6 +323,9 @@ func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
 			fmt.Fprintf(env.Stdout, "%s %s%s\n", s.Verb, s.Path, reason)
 		}
 	})
+	for _, file := range unmanaged {
+		env.Note("%q has no value, and stays unmanaged", file)
+	}
 	return nil
 }
 
