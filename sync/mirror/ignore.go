@@ -7,6 +7,7 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/rootdir"
 )
 
 // A path is ignored if the patterns exclude it, a template renders its file, or it is a second name of another path's file (see
@@ -34,8 +35,8 @@ func (s *session) examine(i *plan.Item) error {
 	if !i.Unchanged() && s.isRendered(i.Path) {
 		i.Ignored = true
 		if i.HasDesired {
-			s.todo.noteTaken(i.Path, fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
-				"and %s beside it", fsys.MarkerOf(layout.Name(i.Path))))
+			s.todo.noteTaken(i.Path, fmt.Sprintf("a template renders this file, or it has a mirror of its own: delete or exclude the path; "+
+				"if that is gone, remove the file and %s beside it", fsys.MarkerOf(layout.Name(i.Path))))
 		}
 		return nil
 	}
@@ -58,7 +59,16 @@ func (s *session) isRendered(path string) bool {
 	}
 	marker := fsys.MarkerOf(layout.Name(path))
 	_, err = dir.Lstat(marker)
-	return err == nil && (s.o.publishes() || fsys.Locked(dir, marker))
+	return err == nil && (s.o.publishes() && !s.wasFetched(path) || fsys.Locked(dir, marker))
+}
+
+// wasFetched reports whether a file with a marker of its own is a copy of the very value that this mirror would write.
+func (s *session) wasFetched(path string) bool {
+	if layout.Parent(path) != "." {
+		return false
+	}
+	marker := rootdir.MarkerAt(s.o.Dir, path)
+	return marker.Value && marker.Prefix == s.o.Prefix
 }
 
 // release drops the bases of files that are not the mirror's. No trigger is notified, since no file changed.

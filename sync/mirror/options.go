@@ -35,7 +35,10 @@ type Options struct {
 	Pattern string
 	// File is, if not empty, the name of the only file in Dir that is mirrored. Then others may write into Dir, too, and other
 	// mirrors may have their root there, above or below. For ModePull and SwapFiles only.
-	File     string
+	File string
+	// Value says that File is a value as it is stored, and not the text of a template. Exclude then applies, and owner and mode follow
+	// the same rules as in a directory.
+	Value    bool
 	FileMode fs.FileMode   // of files whose entry has none; 0: that of the file that is taken over, or 0644
 	Owner    string        // user name or number; empty: that of the file that is there, or the process's own
 	Group    string        // the same for its group
@@ -125,9 +128,13 @@ func New(src Source, o Options) (*Mirror, error) {
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
-	if o.File != "" {
+	switch {
+	case o.renders():
 		m.filter = filter.Only(o.File)
-	} else {
+	case o.File != "":
+		m.o.Include = onlyFile(o.File)
+		m.filter, err = filter.New(m.o.Include, o.Exclude, o.Prefix, o.Dir)
+	default:
 		m.filter, err = filter.New(o.Include, o.Exclude, o.Prefix, o.Dir)
 	}
 	if err != nil {
@@ -196,6 +203,9 @@ func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() 
 // canRefuse reports whether a command judges changes.
 func (o *Options) canRefuse() bool { return len(o.Check)+len(o.Trial)+len(o.Probe) > 0 }
 
+// renders reports whether the mirror keeps the file of a template.
+func (o *Options) renders() bool { return o.File != "" && !o.Value }
+
 // swaps reports whether the files lie, or will lie, in generations.
 func (o *Options) swaps() bool { return o.Swap == SwapDirectory }
 
@@ -228,6 +238,8 @@ func (o *Options) check() error {
 		return fmt.Errorf("drift %q: want %s, %s or %s", o.Drift, DriftRestore, DriftKeep, DriftReport)
 	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || layout.CheckName(o.File) != "" || filepath.Base(o.File) != o.File):
 		return fmt.Errorf("file %q: want a name, with mode %s and swap %s", o.File, ModePull, SwapFiles)
+	case o.Value && o.File == "":
+		return errors.New("a single value needs the name of its file")
 	case o.Mode == ModePush && o.canRefuse():
 		return fmt.Errorf("mode %s: no file changes that could be checked", o.Mode)
 	case o.Swap == SwapDirectory && o.Mode != ModePull:

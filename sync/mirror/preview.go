@@ -54,6 +54,9 @@ func (m *Mirror) PreviewWithUnmanaged(ctx context.Context) (steps []Step, unmana
 	if err != nil {
 		return nil, nil, err
 	}
+	if m.isObsolete(j) {
+		j = journal.Empty()
+	}
 	how := m.continuation(j)
 	if how == startsOver {
 		j = journal.Empty()

@@ -24,7 +24,7 @@ func (m *Mirror) formerPrefix() string {
 	if !selfpath.In(m.o.Pattern) {
 		return ""
 	}
-	found := rootdir.PrefixOf(m.o.Dir)
+	found := rootdir.MarkerAt(m.o.Dir, m.o.File).Prefix
 	if found == m.o.Prefix || !selfpath.Matches(m.o.Pattern, found) {
 		return ""
 	}
@@ -52,7 +52,7 @@ func (m *Mirror) leaveFormerPrefix(j *journal.Journal) error {
 		}
 	})
 	if len(expiring) > 0 {
-		if err := endUnedited(j, savepoint.Root{Dir: m.o.Dir}, expiring, removeLeftover); err != nil {
+		if err := endUnedited(j, savepoint.Root{Dir: m.o.Dir, File: m.o.File}, expiring, removeLeftover); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
@@ -52,7 +54,7 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 	}
 	defer top.Close() //nolint:errcheck // opened for reading
 	entries, err := top.Entries()
-	if err != nil || len(entries) == 0 {
+	if err != nil || m.lacksFilesAmong(entries) {
 		return empty
 	}
 	id, err := rootdir.PeekMarker(m.rootOptions(j), top)
@@ -70,6 +72,21 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 		return continues
 	}
 	return halts
+}
+
+// lacksFilesAmong reports whether a directory with these entries is as good as empty for the mirror. After a reboot has emptied it, the
+// other mirrors that share it may have been faster.
+func (m *Mirror) lacksFilesAmong(entries []fs.DirEntry) bool {
+	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		switch name := e.Name(); {
+		case name == layout.Marker, name == m.o.File:
+			return true
+		case m.o.Value, strings.HasPrefix(name, layout.SharedPrefix):
+			return false
+		default:
+			return rootdir.MarkerAt(m.o.Dir, name).ID == ""
+		}
+	})
 }
 
 // shareThere returns which part of the mirror's files, by their names, is in its directory.
@@ -90,7 +107,10 @@ func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 	if m.o.File == "" { // else the name of the marker says it
 		reach.Include, reach.Exclude = m.filter.Patterns()
 	}
-	return rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Header: j.Summary().Header, Journal: m.journalPath, Reach: reach}
+	return rootdir.Options{
+		FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Header: j.Summary().Header, Journal: m.journalPath, Reach: reach,
+		Value: m.o.Value, Publishes: m.o.publishes(),
+	}
 }
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
@@ -182,7 +202,7 @@ func (m *Mirror) Withdraw(remove bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, j.Close()) }()
 	now := j.Summary()
-	if j.FileCount() > 0 || now.Header.ID != root.ID {
+	if j.FileCount() > 0 || now.Header.ID != root.ID && !rootdir.MarkerAt(m.o.Dir, m.o.File).Released {
 		return nil
 	}
 	if now.Generation != "" { // an empty one

@@ -129,29 +129,44 @@ func filesOf(j *journal.Journal) (paths []string) {
 }
 
 // Release makes the mirror's directory an ordinary one, so that another mirror can have it, or a directory in it. The files stay, and
-// the journals are removed. It needs a savepoint, and does nothing if a mirror is running there.
+// the journals are removed. It needs a savepoint, and does nothing if a mirror is running there. A mirror that shares its directory gives
+// up only its file.
 func (d StateDir) Release(dir string) error {
-	if isLocked(dir) {
-		return nil
-	}
-	err := d.with(func(p *savepoint.Point) error { return p.Keep(savepoint.Root{Dir: dir}, nil) })
+	journals, err := d.journals()
 	if err != nil {
 		return err
 	}
-	journals, err := d.journals()
+	root := savepoint.Root{Dir: dir}
+	for _, path := range journals {
+		j, err := journal.Peek(fsys.OS{}, path)
+		if err != nil {
+			return err
+		}
+		head := j.Summary().Header
+		if file := statedir.FileOf(path, head.Dir); file != "" {
+			root = savepoint.Root{Dir: head.Dir, File: file}
+		}
+	}
+	if isLocked(root) {
+		return nil
+	}
+	if err := d.with(func(p *savepoint.Point) error { return p.Keep(root, nil) }); err != nil {
+		return err
+	}
 	for _, path := range journals {
 		err = errors.Join(err, os.Remove(path))
 	}
-	return errors.Join(err, RemoveMarker(dir))
+	return errors.Join(err, removeMarker(root.Dir, root.File))
 }
 
-func isLocked(dir string) bool {
-	root, err := fsys.OS{}.OpenDir(dir)
+func isLocked(root savepoint.Root) bool {
+	dir, err := fsys.SharedOS(root.File).OpenDir(root.Dir)
 	if err != nil {
 		return false
 	}
-	defer root.Close() //nolint:errcheck // opened for reading
-	return HasMarker(dir) && fsys.Locked(root, layout.Marker)
+	defer dir.Close() //nolint:errcheck // opened for reading
+	_, err = dir.Lstat(layout.Marker)
+	return err == nil && fsys.Locked(dir, layout.Marker)
 }
 
 // HasMarker reports whether a directory is the root of a mirror, which need not be running.
@@ -200,9 +215,7 @@ func (d StateDir) endLeftovers(goes func(path string, expires bool) bool, end le
 				return nil
 			}
 			root := savepoint.Root{Dir: j.Summary().Header.Dir}
-			if journalPath != statedir.JournalPath(string(d), root.Dir) {
-				root.File = paths[0]
-			}
+			root.File = statedir.FileOf(journalPath, root.Dir)
 			if err := p.Keep(root, paths); err != nil {
 				return err
 			}

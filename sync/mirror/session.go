@@ -71,6 +71,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if err != nil {
 		return nil, "", err
 	}
+	if m.isObsolete(j) {
+		if err := j.StartOver(); err != nil {
+			return nil, "", err
+		}
+	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	root, err := m.openRoot(j, s.owner.numbers())
 	if err != nil {
@@ -83,6 +88,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		err = s.noteRoot()
 	}
 	for _, next := range []func() error{
+		s.leaveDirectory,
 		s.generations.openLive,
 		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
 		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial

@@ -65,7 +65,7 @@ func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 	if followsMode || i.Desired.KeepsMode && old.Makers == plan.AnyUser {
 		k = k.WithModeOf(old)
 	}
-	counts := i.OnDisk.SameAsBase || at.o.keepsEdits() || at.o.File != ""
+	counts := i.OnDisk.SameAsBase || at.o.keepsEdits() || at.o.renders()
 	if !counts || stillLost(k, old) || old.Usual && !k.Owned {
 		return k
 	}
@@ -157,7 +157,7 @@ func (at *site) reportLostOwner(path string, k plan.Kept) {
 	}
 	why := fmt.Sprintf("the file is written, but this process may not keep its owner %s, so it belongs to %s",
 		ownerName(k.UID, k.GID), ownerName(now.UID, now.GID))
-	onePrivateFile := at.o.File != "" && now.Mode&0o004 == 0
+	onePrivateFile := at.o.renders() && now.Mode&0o004 == 0
 	if at.dir.ids.user >= 0 { // what the settings choose is not lost
 		k.UID = now.UID
 	}

@@ -31,6 +31,7 @@ func (d *workdir) attach(root *rootdir.Root, owner ids, verified map[string]plan
 	d.top = tree.New(nil, owner.user, owner.group, verified)
 	if root != nil {
 		d.top.Root = root.Dir
+		d.top.Published = root.Publishes
 	}
 	d.tree = d.top
 }

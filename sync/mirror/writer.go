@@ -17,8 +17,10 @@ func WriterOf(file string) string { return rootdir.WriterOf(file) }
 func Rendered(file string) (rendered, running bool) { return rootdir.Rendered(file) }
 
 // RemoveMarker makes the directory of a mirror that has ended an ordinary one. The files stay.
-func RemoveMarker(dir string) error {
-	top, err := fsys.OS{}.OpenDir(dir)
+func RemoveMarker(dir string) error { return removeMarker(dir, "") }
+
+func removeMarker(dir, file string) error {
+	top, err := fsys.SharedOS(file).OpenDir(dir)
 	if err == nil {
 		err = errors.Join(top.Remove(layout.Marker), top.Close())
 	}

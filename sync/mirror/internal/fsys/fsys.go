@@ -88,7 +88,7 @@ func SharedOS(file string) OS {
 		return OS{}
 	}
 	sum := sha256.Sum256([]byte(file))
-	return OS{mark: layout.OwnPrefix + "." + hex.EncodeToString(sum[:4])}
+	return OS{mark: layout.SharedPrefix + hex.EncodeToString(sum[:4])}
 }
 
 // MarkerOf returns the name of the marker that the mirror of one file keeps beside that file.

@@ -19,6 +19,9 @@ func RemovedName(path string) string {
 // OwnPrefix begins the name of everything that a mirror puts beside the files it mirrors.
 const OwnPrefix = ".syncagent"
 
+// SharedPrefix begins those names on disk if the mirror has only one file, and shares its directory.
+const SharedPrefix = OwnPrefix + "."
+
 // The mirror's own entries in its root.
 const (
 	Marker           = OwnPrefix + "-mirror" // identifies the directory, and holds the lock

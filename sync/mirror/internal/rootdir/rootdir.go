@@ -4,19 +4,11 @@
 package rootdir
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"slices"
-	"syscall"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/internal/cause"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
@@ -28,25 +20,12 @@ import (
 // markedAbove returns the nearest directory above dir that is the root of a mirror, if there is one.
 func markedAbove(d fsys.FS, dir string) string {
 	for up := filepath.Dir(dir); up != dir; dir, up = up, filepath.Dir(up) {
-		if _, err := d.Lstat(filepath.Join(up, layout.Marker)); err == nil {
+		if _, err := d.Lstat(filepath.Join(up, layout.Marker)); err == nil && !MarkerAt(up, "").Released {
 			return up
 		}
 	}
 	return ""
 }
-
-// markerComment begins the marker's only line, so that programs which read every file of a directory, as logrotate does, skip it.
-const markerComment = "# "
-
-// marker is the content of the file layout.Marker.
-type marker struct {
-	ID     string `json:"id"`
-	Prefix string `json:"prefix"`
-	Reach
-}
-
-// maxMarker is how much of a marker every release reads.
-const maxMarker = 4096
 
 // HaltError says why a directory cannot be used until an operator acts.
 type HaltError struct {
@@ -88,6 +67,8 @@ type Options struct {
 	Journal      string         // its path, for messages
 	TakeOver     bool           // also the directory of another mirror that does not run
 	Reach        Reach          // for the marker
+	Value        bool           // see Marker
+	Publishes    bool           // the mirror writes files to the store
 	Renew        bool           // make the marker of the journal again
 	ReadOnly     bool           // change nothing, and take no lock
 }
@@ -127,7 +108,7 @@ func Open(o Options) (*Root, error) {
 	}
 	if own, _ := o.FS.(fsys.OS); !own.Shared() { // a file may have the name of one above
 		if up := markedAbove(o.FS, o.Path); up != "" {
-			return nil, o.halt("it lies in %s, which is a mirror itself", up)
+			return nil, o.halt("it lies in %s, which is a mirror itself; if that one has ended for good, remove %s", up, filepath.Join(up, layout.Marker))
 		}
 	}
 	if _, err := o.FS.Lstat(o.Path); fresh && errors.Is(err, fs.ErrNotExist) {
@@ -154,7 +135,7 @@ func Open(o Options) (*Root, error) {
 	case err == nil && !fresh && r.ID != o.Header.ID:
 		err = o.halt("its marker is of another mirror")
 	case errors.Is(err, fs.ErrNotExist):
-		err = o.halt("its marker %s is gone: it was emptied, or is another directory", layout.Marker)
+		err = o.halt("its marker %s is gone: it was emptied, or is another directory", o.markerName())
 	case errors.Is(err, errForeign):
 		err = o.halt("%s", err)
 	case err != nil:
@@ -162,6 +143,9 @@ func Open(o Options) (*Root, error) {
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
+	}
+	if !o.ReadOnly {
+		makeMarkersReadable(o.Path)
 	}
 	return r, nil
 }
@@ -233,134 +217,6 @@ func (o *Options) openTop() (fsys.Dir, error) {
 	return top, nil
 }
 
-var errForeign = errors.New("its marker is not one of this mirror")
-
-// openMarker opens, locks and reads the marker. It makes one if there is none and the journal is new.
-func (r *Root) openMarker() (err error) {
-	fresh := r.Header.ID == ""
-	info, err := r.Dir.Lstat(layout.Marker)
-	r.HadMarker = fresh && err == nil
-	if fresh && errors.Is(err, fs.ErrNotExist) {
-		if r.ReadOnly {
-			return nil
-		}
-		err = r.makeMarker("")
-		if err == nil {
-			info, err = r.Dir.Lstat(layout.Marker)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%w: no regular file", errForeign)
-	}
-	open, flag := r.Dir.OpenLocked, os.O_RDWR // NFS and SMB lock only what is open for writing
-	if r.ReadOnly {
-		open, flag = r.Dir.Open, os.O_RDONLY
-	}
-	f, err := open(layout.Marker, flag, 0)
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		f, err = open(layout.Marker, os.O_RDONLY, 0) // a mirror that only publishes may not write here
-	}
-	if err != nil {
-		return err
-	}
-	m, old, err := readMarker(f, info, r.Prefix)
-	if err != nil {
-		_ = f.Close() // nothing was written
-		return err
-	}
-	if reach := r.Reach.recorded(r.Prefix); (old || !m.Reach.equal(reach)) && !r.ReadOnly {
-		err := r.makeMarker(m.ID)
-		if err == nil {
-			return errors.Join(f.Close(), r.openMarker())
-		}
-		if !m.Reach.covers(reach) { // else it stays as it is: we may not write here
-			return errors.Join(fmt.Errorf("record the new mode or patterns in %s: %w", layout.Marker, err), f.Close())
-		}
-	}
-	r.marker, r.ID = f, m.ID
-	return nil
-}
-
-// PeekMarker returns the ID in the marker of an open directory, and takes no lock. The options must have a header.
-func PeekMarker(o Options, dir fsys.Dir) (id string, err error) {
-	o.ReadOnly = true
-	r := Root{Options: o, Dir: dir}
-	if err := r.openMarker(); err != nil {
-		return "", err
-	}
-	_ = r.marker.Close() // opened for reading
-	return r.ID, nil
-}
-
-// replaceMarker puts the marker of the journal in place of what is there.
-func (r *Root) replaceMarker() error {
-	if r.ReadOnly {
-		r.ID = r.Header.ID
-		return nil
-	}
-	other := r.marker // of the same prefix, from another host; locked until ours is in its place
-	r.marker = nil
-	err := r.makeMarker(r.Header.ID)
-	if err == nil {
-		err = r.openMarker()
-	}
-	if other != nil {
-		err = errors.Join(err, other.Close())
-	}
-	return err
-}
-
-// readMarker reads a marker. Old reports whether it is none that every program takes for a comment.
-func readMarker(f fsys.File, before fs.FileInfo, prefix string) (m marker, old bool, err error) {
-	opened, err := f.Stat()
-	if err != nil {
-		return m, false, err
-	}
-	if !fsys.SameFile(before, opened) {
-		return m, false, tree.ErrChanged
-	}
-	b, err := io.ReadAll(io.LimitReader(f, maxMarker))
-	if err != nil {
-		return m, false, err
-	}
-	text, comment := bytes.CutPrefix(b, []byte(markerComment))
-	if json.Unmarshal(text, &m) != nil || m.ID == "" {
-		return m, false, fmt.Errorf("%w: unreadable", errForeign)
-	}
-	if m.Prefix != prefix {
-		return m, false, fmt.Errorf("%w: it mirrors %s, not %s", errForeign, m.Prefix, prefix)
-	}
-	return m, !comment, nil
-}
-
-// makeMarker puts a marker in place, with a new ID if none is given.
-func (r *Root) makeMarker(id string) error {
-	text, err := json.Marshal(marker{cmp.Or(id, layout.RandomHex(16)), r.Prefix, r.Reach.recorded(r.Prefix)})
-	if err != nil {
-		return err
-	}
-	// It is written under another name first: half a marker, left by a crash, would halt the mirror until somebody removes it. If another
-	// process does the same at this moment, one of the two will find that its marker is gone.
-	temp := layout.TempName()
-	f, err := r.Dir.Open(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(slices.Concat([]byte(markerComment), text, []byte("\n")))
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		fault.Point("mirror.marker-written")
-		err = r.Dir.Rename(temp, r.Dir, layout.Marker)
-	}
-	if err != nil {
-		return errors.Join(err, r.Dir.Remove(temp))
-	}
-	return errors.Join(r.Dir.Sync(), fsys.SyncDir(r.FS, filepath.Dir(r.Path)))
-}
-
 // Check returns an error unless the open root is still the one at its path, with its marker.
 func (r *Root) Check() error {
 	open, err := r.Dir.Stat()
@@ -378,7 +234,7 @@ func (r *Root) Check() error {
 	found, err := r.Dir.Lstat(layout.Marker)
 	if err != nil || !fsys.SameFile(held, found) {
 		r.Unmarked = fsys.Inode(open)
-		return r.halt("its marker %s is gone", layout.Marker)
+		return r.halt("its marker %s is gone", r.markerName())
 	}
 	return nil
 }

@@ -1,16 +1,13 @@
 package rootdir
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
@@ -25,9 +22,9 @@ type Reach struct {
 // recorded returns what a marker says of the reach: no patterns that are of no use, or that a marker cannot hold.
 func (r Reach) recorded(prefix string) Reach {
 	const roomForID = 100
-	text, err := json.Marshal(marker{Prefix: prefix, Reach: r})
-	var read marker
-	if r.Push || err != nil || len(text) > maxMarker-roomForID || json.Unmarshal(text, &read) != nil || !read.equal(r) {
+	text, err := json.Marshal(Marker{Prefix: prefix, Reach: r})
+	var read Marker
+	if r.Push || err != nil || len(text) > layout.MaxMarker-roomForID || json.Unmarshal(text, &read) != nil || !read.equal(r) {
 		return Reach{Push: r.Push}
 	}
 	return r
@@ -61,7 +58,7 @@ func WriterOf(file string) string {
 	for at := file; at != filepath.Dir(at); at = filepath.Dir(at) {
 		root := filepath.Dir(at)
 		name, path := filepath.Join(root, layout.Marker), strings.TrimPrefix(file[len(root):], "/")
-		if exists(name) && reachIn(name).has(root, path) {
+		if exists(name) && MarkerAt(root, "").has(root, path) { // one that cannot be read has all files
 			return name
 		}
 	}
@@ -73,30 +70,10 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// PrefixOf returns the prefix that the marker of a directory names; empty: it has none.
-func PrefixOf(dir string) string { return markerIn(filepath.Join(dir, layout.Marker)).Prefix }
-
-// reachIn returns the reach in a marker, and that of all files if it cannot be read.
-func reachIn(name string) Reach { return markerIn(name).Reach }
-
-func markerIn(name string) marker {
-	f, err := safepath.Open(name)
-	if err != nil {
-		return marker{}
-	}
-	defer f.Close() //nolint:errcheck // opened for reading
-	text, err := io.ReadAll(io.LimitReader(f, maxMarker))
-	var m marker
-	if err != nil || json.Unmarshal(bytes.TrimPrefix(text, []byte(markerComment)), &m) != nil {
-		return marker{}
-	}
-	return m
-}
-
 // Rendered reports whether a template has rendered a file, and whether that template is running.
 func Rendered(file string) (rendered, running bool) {
 	marker := fsys.MarkerOf(filepath.Base(file))
-	if !exists(filepath.Join(filepath.Dir(file), marker)) {
+	if !exists(filepath.Join(filepath.Dir(file), marker)) || MarkerAt(filepath.Split(file)).Value {
 		return false, false
 	}
 	dir, err := fsys.OS{}.OpenDir(filepath.Dir(file))

@@ -81,5 +81,5 @@ func (r *restorer) isEdited(t *tree.Tree, e entry, written []plan.Base) bool {
 
 // isVisible reports whether an entry is in the root of a mirror, and none of the mirror's own.
 func (p *Point) isVisible(e entry) bool {
-	return p.entries[e.Dir+"/"].Kind == mirrorRoot && e.Path != "." && !isOwn(e.Path)
+	return p.entries[entry{Root: e.Root, Path: "."}.key()].Kind == mirrorRoot && e.Path != "." && !isOwn(e.Path)
 }

@@ -55,8 +55,11 @@ type entry struct {
 	GID      int         `json:"gid,omitempty"`
 }
 
-// key sorts a directory before what is in it.
+// key sorts a directory before what is in it. The roots of a directory and of one file there have different keys, which no path has.
 func (e entry) key() string {
+	if e.Path == "." && e.File != "" {
+		return e.Dir + "/./"
+	}
 	if e.Path == "." {
 		return e.Dir + "/"
 	}

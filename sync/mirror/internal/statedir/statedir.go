@@ -40,6 +40,16 @@ func JournalPath(stateDir, mirrored string) string {
 	return filepath.Join(stateDir, filepath.Base(mirrored)+"-"+hex.EncodeToString(sum[:6])+journalEnd)
 }
 
+// FileOf returns the name of the one file that a journal of a directory is for; empty: it is for the whole directory.
+func FileOf(journalPath, dir string) string {
+	stateDir, name := filepath.Split(journalPath)
+	file := name[:max(strings.LastIndex(name, "-"), 0)]
+	if journalPath != JournalPath(stateDir, filepath.Join(dir, file)) {
+		return ""
+	}
+	return file
+}
+
 // State is one mirror's part of a state directory.
 type State struct {
 	disk  fsys.FS

@@ -31,6 +31,9 @@ type Tree struct {
 	group    int
 	verified map[string]plan.Fingerprint // files whose content is known to be base's, as long as they look like this
 
+	// Published makes a directory an obstacle even if its mirror has released it: the files that are left there may be secret.
+	Published bool
+
 	dirs     map[string]fsys.Dir // open directories
 	unsynced layout.Set          // directories with new names, not yet synced
 	buf      []byte
@@ -95,7 +98,7 @@ func (t *Tree) Open(dir string) (fsys.Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := OpenDir(up, layout.Name(dir))
+	d, err := openDir(up, layout.Name(dir), t.Published)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +111,9 @@ func (t *Tree) Open(dir string) (fsys.Dir, error) {
 
 // OpenDir opens an entry of a directory, and fails unless the entry is a directory itself. fsys.Dir.OpenDir would follow a link that
 // stays inside, so the opened directory is compared with the entry. That also detects an entry that is replaced in between.
-func OpenDir(up fsys.Dir, entry string) (fsys.Dir, error) {
+func OpenDir(up fsys.Dir, entry string) (fsys.Dir, error) { return openDir(up, entry, false) }
+
+func openDir(up fsys.Dir, entry string, published bool) (fsys.Dir, error) {
 	before, err := up.Lstat(entry)
 	switch {
 	case err != nil:
@@ -128,7 +133,7 @@ func OpenDir(up fsys.Dir, entry string) (fsys.Dir, error) {
 	}
 	if err == nil {
 		_, nested := d.Lstat(layout.Marker)
-		if nested == nil {
+		if nested == nil && (published || !isReleased(d)) {
 			err = ErrNested
 		}
 	}
@@ -137,6 +142,16 @@ func OpenDir(up fsys.Dir, entry string) (fsys.Dir, error) {
 		return nil, err
 	}
 	return d, nil
+}
+
+func isReleased(d fsys.Dir) bool {
+	marker, err := d.Open(layout.Marker, readFlags, 0)
+	if err != nil {
+		return false
+	}
+	defer marker.Close() //nolint:errcheck // opened for reading
+	info, err := marker.Stat()
+	return err == nil && info.Mode().IsRegular() && layout.IsReleased(marker)
 }
 
 // Lstat describes the entry at a path.
