@@ -173,7 +173,8 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 			k.prefix(key+".prefix", m.Prefix)
 		}
 		if m.Dir != "" {
-			c.checkDir(k, key, m.Dir, &dirs)
+			c.checkDir(k, key, m.Dir)
+			c.checkOverlap(k, i, &dirs)
 		}
 		if m.TriggersDir != "" && m.Dir != "" && below(m.TriggersDir, m.Dir) {
 			k.add(key+".triggers_dir", "%s lies in the mirrored directory, so that the store could say what is run here", m.TriggersDir)
@@ -183,12 +184,21 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 	}
 }
 
-// checkDir checks the directory of a mirror, and adds it to those of the mirrors before it.
-func (c *Config) checkDir(k *check, key, dir string, others *mirror.Dirs) {
+// checkDir checks the directory of a mirror.
+func (c *Config) checkDir(k *check, key, dir string) {
 	if c.DataDir != "" && overlap(dir, c.DataDir) {
 		k.add(key+".dir", "%s and data_dir overlap", dir)
 	} else if c.File != "" && below(filepath.Dir(c.File), dir) {
 		k.add(key+".dir", "%s holds the configuration and the identity", dir)
+	}
+}
+
+// checkOverlap adds the directory of a mirror to those of the mirrors before it. Only the store can tell whether a service has a single
+// file, which may lie in another mirror, so package services judges those.
+func (c *Config) checkOverlap(k *check, i int, others *mirror.Dirs) {
+	key, dir := fmt.Sprintf("mirrors[%d]", i), c.Mirrors[i].Dir
+	if k.from == fromServices && filepath.Base(dir) == filepath.Base(c.Mirrors[i].Prefix) {
+		return
 	}
 	if other := others.Overlap(filepath.Clean(dir)); other != "" {
 		k.add(key+".dir", "%s overlaps %s.dir", dir, other)

@@ -60,6 +60,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	d.exchange(hosts)
 	d.clocks(s.GetPeers())
 	d.mirrors(s)
+	d.overlaps(s.GetMirrors())
 	if s.GetPolicySerial() == 0 {
 		return true // there is an alarm
 	}

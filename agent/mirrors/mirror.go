@@ -45,7 +45,8 @@ type Mirror struct {
 	disk        stall.Probe[fileState]
 
 	madeOf recipe                // in the agent
-	target string                // its directory, or the file of its template
+	target string                // its directory, or its one file
+	single bool                  // that file is a value; see Setup.File
 	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
 
 	// See Start.
@@ -68,6 +69,7 @@ type Setup struct {
 	Service  string         // the name of the service that this process is; empty: it has none
 	Host     string         // names conflict copies
 	Pattern  string         // the prefix as it is written, see mirror.Options
+	File     string         // the name of its only value, if it shares its directory; see mirror.Single
 	Exclude  []string       // patterns, in addition to those of the settings
 	Triggers []trigger.Spec // in addition to on_change
 	Unread   string         // why there may be more triggers, which cannot be read; empty: there are none
@@ -145,8 +147,8 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Triggers = trigger.New(commands)
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
-		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Clean(mc.Dir),
-		times: timesOf(&o, &commands), signsOff: s.SignOff,
+		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
+		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "",
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
@@ -174,6 +176,9 @@ const statePaused = mirror.State(fleet.MirrorPaused)
 // Status returns the status of the mirror, also if it does not run.
 func (one *Mirror) Status() mirror.Status {
 	s := one.Mirror.Status()
+	if one.single { // the agent tells mirrors apart by this
+		s.Dir = one.target
+	}
 	if one.template != nil {
 		s.Prefix, s.Dir = cmp.Or(one.rendered.Prefix, "/"), one.rendered.Destination
 		if s.LastError != "" && len(s.Problems) == 1 { // of its only file

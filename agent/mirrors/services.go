@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/sync/mirror"
 )
 
 const (
@@ -138,8 +140,8 @@ func (s *services) forgetOldest() bool {
 	return oldest != ""
 }
 
-// find returns the service with a name or directory, or with a prefix if no other one has that, among those that run or those that do
-// not. If there is none it returns all names. The caller holds mu.
+// find returns the service with a name or directory, among those that run or those that do not. A prefix or a shared directory will do if
+// no other one has it. If there is none it returns all names. The caller holds mu.
 func (s *services) find(name string, runs bool) (one *service, names []string) {
 	var same []*service
 	for _, one := range s.list {
@@ -149,7 +151,7 @@ func (s *services) find(name string, runs bool) (one *service, names []string) {
 		if one.shownAs == name || one.Dir == name {
 			return one, nil
 		}
-		if one.Prefix == name {
+		if one.Prefix == name || one.isSingleIn(name) {
 			same = append(same, one)
 		}
 		names = append(names, one.shownAs)
@@ -159,6 +161,11 @@ func (s *services) find(name string, runs bool) (one *service, names []string) {
 	}
 	slices.Sort(names)
 	return nil, names
+}
+
+// isSingleIn reports whether the service mirrors one value into a directory that it shares.
+func (s *serviceInfo) isSingleIn(dir string) bool {
+	return filepath.Dir(s.Dir) == dir && slices.Equal(s.Include, []string{"/" + mirror.Escape(filepath.Base(s.Dir))})
 }
 
 // running is find for a service that takes commands.

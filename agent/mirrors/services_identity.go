@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -53,7 +54,10 @@ func (now identity) kinshipWith(old identity) kinship {
 	onlyDirKnown := now.earlier || old.Journal == ""
 	sameName := now.Name != "" && now.Name == old.Name
 	sameVolume := now.Volume != "" && now.Volume == old.Volume && now.Boot == old.Boot
+	fileAndDir := filepath.Dir(now.Dir) == old.Dir || filepath.Dir(old.Dir) == now.Dir
 	switch {
+	case fileAndDir && now.Journal != "" && now.Journal == old.Journal: // see mirror.Single
+		return sameMirror
 	case now.Dir != old.Dir:
 		return unrelated
 	case onlyDirKnown, sameName, sameVolume:

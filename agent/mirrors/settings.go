@@ -27,6 +27,8 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Prefix:       mc.Prefix,
 		Pattern:      s.Pattern,
 		Dir:          mc.Dir,
+		File:         s.File,
+		Value:        s.File != "",
 		StateDir:     s.StateDir,
 		Mode:         mirror.Mode(mc.Mode),
 		FileMode:     fs.FileMode(mc.FileMode),

@@ -61,10 +61,10 @@ syncagent put /config/app/app.ini one`)
 syncagent put /config/nginx/conf.d/app.conf 'server { listen 81; return 200 better; }' --wait web2 --for triggered`)
 	web.soon("curl -sS web2:81 | grep better") // for a moment, the old workers of nginx may still answer
 
-	// A directory has one mirror, even if each of two wants only a single file there.
+	// A directory has one mirror, but single files share theirs.
 	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/mirror-other.env ] &&
 syncagent mirror /certs/web/tls.key /etc/ssl/one/tls.key --service key &&
-! syncagent mirror /certs/web/tls.crt /etc/ssl/one/tls.crt --service crt`)
+syncagent mirror /certs/web/tls.crt /etc/ssl/one/tls.crt --service crt`)
 
 	// With a certificate in memory, nginx waits after a reboot until it is back, also when the mirror itself waits for nginx.
 	web = r.host("web1")

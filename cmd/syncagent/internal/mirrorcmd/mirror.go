@@ -1,6 +1,7 @@
 package mirrorcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -29,6 +31,10 @@ type mirrorOptions struct {
 	literal bool         // {self} is no name, as for import
 	self    mirrors.Self // see onThisHost
 	pattern string       // the prefix as it is written
+
+	// singleFile sets at most one of these.
+	file     string // see mirrors.Setup.File
+	unshares bool   // it has shared its directory, and needs all of it with these settings
 }
 
 // onThisHost puts the name of this host in place of {self} in the arguments, and has newMirror do so for the triggers.
@@ -43,6 +49,9 @@ func (f *mirrorOptions) onThisHost(name *hostName, prefix, dir *string) error {
 
 // follows reports whether this process keeps the files until it is stopped.
 func (f *mirrorOptions) follows() bool { return !f.once && !f.dryRun && f.service == "" }
+
+// writes reports whether this process changes files.
+func (f *mirrorOptions) writes() bool { return !f.dryRun && f.service == "" }
 
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
@@ -62,8 +71,9 @@ func Mirror(env *cli.Env) *cobra.Command {
 /certs/web/tls.key becomes DIR/web/tls.key. Each file always has the complete content of one
 version. The mirror removes only files that it wrote, and reverts local changes to them,
 unless --drift says keep or report. If PREFIX is one path, DIR is its file, such as
-/etc/ssl/tls.key, or the directory for it. {self} in PREFIX and DIR stands for the name of this
-host in the policy.
+/etc/ssl/tls.key, or the directory for it. In mode pull without --swap directory, that file shares
+its directory with other mirrors. {self} in PREFIX and DIR stands for the name of this host in the
+policy.
 
 With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
 and deletes the paths of removed files. With --mode both, changes go both ways; of two
@@ -202,38 +212,43 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 	if err != nil {
 		return cli.ReadFailure("directory", dir, err)
 	}
+	service := unit.Service{Kind: unit.Mirror, Name: f.service}
+	f.stateDir = cmp.Or(f.stateDir, service.DefaultState()) // the form of a single file depends on the journal there
 	name := newHostName(ctx, client, &f.fileFlags)
 	_ = name.Mirror(&prefix, &dir) // without a name yet, the service waits for one
-	m, _, err := newMirror(env, client, prefix, dir, f)
+	m, _, err := openMirror(ctx, env, client, prefix, dir, &f)
 	if err != nil {
 		return err
 	}
-	_, root, err := singleFile(ctx, client, m, dir, &f)
-	if err != nil {
-		return err
-	}
-	target := m.Status().Dir
-	if root != dir { // it names a single file
-		target = filepath.Dir(target)
-	}
-	return startService(env, f.fileFlags, name, from, to, target)
+	return startService(env, f.fileFlags, name, from, to, claim{path: m.Status().Dir, directory: f.file == "", grows: f.unshares})
 }
 
-// openMirror is newMirror for a prefix or a single value. For that it changes the patterns in f.
+// openMirror is newMirror for a prefix or a single value, in a place that is allowed. For a value it changes f; see singleFile.
 func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f *mirrorOptions) (m *mirrors.Mirror, faults, err error) {
 	m, faults, err = newMirror(env, client, prefix, dir, *f) // checks the flags before the agent is asked
 	if err != nil {
 		return nil, nil, err
 	}
-	above, root, err := singleFile(ctx, client, m, dir, f)
-	if err == nil && above != prefix {
+	single, err := singleFile(ctx, client, m, dir, f)
+	if err == nil && single != nil {
 		f.pattern = path.Dir(f.pattern)
-		m, faults, err = newMirror(env, client, above, root, *f)
+		m, faults, err = newMirror(env, client, path.Dir(single.Path), filepath.Dir(single.File), *f)
 	}
-	if err == nil && faults != nil {
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := f.checkTarget(env, m.Status().Dir); err != nil {
+		return nil, nil, explainForm(err, single, f)
+	}
+	if f.unshares && f.writes() {
+		if err := single.Unshare(); err != nil {
+			return nil, nil, mirrorFailure(err)
+		}
+	}
+	if faults != nil {
 		env.Note("some triggers are invalid and do not run: %v", faults)
 	}
-	return m, faults, err
+	return m, faults, nil
 }
 
 // mirrorSettings returns the settings that the flags make. It does not look at the disk.
@@ -247,8 +262,8 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 	if err != nil {
 		return nil, s, cli.ReadFailure("directory", dir, err)
 	}
-	set.Prefix, set.Name = prefix, set.Dir
-	s.Pattern = f.pattern
+	set.Prefix, set.Name = prefix, filepath.Join(set.Dir, f.file)
+	s.Pattern, s.File = f.pattern, f.file
 	if set.ConflictCopy {
 		s.Host, err = os.Hostname()
 		if err != nil {
@@ -264,9 +279,7 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 	if err != nil {
 		return nil, nil, err
 	}
-	taken := []string{s.StateDir}
 	if set.TriggersDir != "" {
-		taken = append(taken, set.TriggersDir)
 		s.Triggers, faults = trigger.Load(set.TriggersDir)
 		if faults != nil && len(s.Triggers) == 0 {
 			return nil, nil, api.Errorf("bad_trigger", "%w", faults)
@@ -287,14 +300,27 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 			env.Warn("%s is no trigger for the dot in its name: name it NAME or NAME.json", filepath.Join(set.TriggersDir, name))
 		}
 	}
-	if err := checkPlace(env, set.Dir, taken...); err != nil {
-		return nil, nil, err
-	}
 	m, err = mirrors.New(set, mirrors.Source{Client: client}, s)
 	if err != nil {
 		return nil, nil, api.Errorf("usage", "%w", err)
 	}
 	return m, faults, nil
+}
+
+// checkTarget is checkPlace for the directory or the one file of a mirror.
+func (f *mirrorOptions) checkTarget(env *cli.Env, target string) error {
+	stateDir, err := f.journalDir()
+	if err != nil {
+		return err
+	}
+	taken := []string{stateDir}
+	if f.settings.TriggersDir != "" {
+		taken = append(taken, f.settings.TriggersDir)
+	}
+	if f.file != "" { // the files beside the configuration say what root runs
+		taken = append(taken, filepath.Join(unit.Files, f.file))
+	}
+	return checkPlace(env, target, taken...)
 }
 
 // checkPlace refuses files in a place that is taken, or that the agent of this host uses.

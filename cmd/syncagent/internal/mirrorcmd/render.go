@@ -224,7 +224,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 				return cli.ReadFailure("template", from, err)
 			}
 		}
-		return startService(env, f.fileFlags, host, from, file, m.Template().Path())
+		return startService(env, f.fileFlags, host, from, file, claim{path: m.Template().Path()})
 	}
 	file = m.Template().Path()
 	ctx, cancel := env.WithStreamTimeout(ctx)

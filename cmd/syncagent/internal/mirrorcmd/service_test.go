@@ -145,7 +145,7 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 		{"/a DIR --service first", "is up to date"},
 		{"/a DIR --service first --file-mode 0600", "is up to date"},
 		{"/b DIR --service second", "already has a mirror"},
-		{"/b/key DIR/key --service second", "already has a mirror"},
+		{"/b/key DIR/key --service second --mode both", "already has a mirror"},
 	} {
 		var stderr strings.Builder
 		args := strings.Fields("mirror --socket " + socket + " " + strings.Replace(step.args, "DIR", dir, 1))

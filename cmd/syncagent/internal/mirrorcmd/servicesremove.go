@@ -22,6 +22,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Short:   "End a service, and keep its files",
 		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
 Old generations of --swap directory are removed, because they may hold deleted secrets.
+Another mirror can then use its directory. The same service, made again, knows its files.
 
 NAME is the name given to --service, or the unit.`,
 		RunE: cli.Run(env, runServicesRemove),
@@ -45,13 +46,14 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 	if s.OfGroup {
 		return errOfGroup(&s)
 	}
-	if selfpath.In(s.To) && len(userfile.Existing(s.To)) == 0 {
+	literal := selfpath.In(s.To) && len(userfile.Existing(s.To)) > 0
+	if selfpath.In(s.From, s.To) && !literal {
 		if self, err := askName(ctx, env.Agent()); err == nil { // without a name it has no files
 			s.From = selfpath.Expand(s.From, self)
 			s.To = selfpath.Expand(s.To, self)
 		}
 	}
-	if err := s.Remove(ctx); err != nil {
+	if err := s.Remove(ctx, env); err != nil {
 		return err
 	}
 	env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)

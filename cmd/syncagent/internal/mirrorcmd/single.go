@@ -22,58 +22,89 @@ import (
 // The same arguments mirror a prefix or a single value; the store shows which. A new host may have neither yet. It then starts with an
 // empty directory, as for a prefix, and gives that up if a single value arrives.
 
-// singleFile returns what to mirror if prefix is a path with a value: the prefix above it, with only this file. Empty is the mirror
-// of prefix as a directory.
-func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirror, dir string, f *mirrorOptions) (above, root string, err error) {
-	prefix := empty.Status().Prefix
+// singleFile returns nil unless the prefix is a path with a value. Then the prefix above it is mirrored, and f gets the settings for only
+// this file. Empty is the mirror of the prefix as a directory.
+func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirror, dir string, f *mirrorOptions) (*mirror.Single, error) {
 	if len(f.settings.Include) > 0 {
-		return prefix, dir, nil
+		return nil, nil
 	}
-	single, err := isSingle(ctx, client, prefix, dir)
+	stateDir, err := f.journalDir()
+	if err != nil {
+		return nil, err
+	}
+	status := empty.Status()
+	s := &mirror.Single{StateDir: stateDir, Path: status.Prefix, File: status.Dir}
+	name := path.Base(s.Path)
+	within := &mirror.Single{StateDir: stateDir, Path: s.Path, File: filepath.Join(s.File, name)}
+	expected := hasFile(s.Path, s.File) || s.Shares() || within.Shares()
+	single, err := isSingle(ctx, client, s.Path, expected)
 	for f.follows() && api.CodeOf(err) == api.CodeUnreachable {
 		if !pause.For(ctx, time.Second) { // a service may start before the agent
-			return "", "", ctx.Err()
+			return nil, ctx.Err()
 		}
-		single, err = isSingle(ctx, client, prefix, dir)
+		single, err = isSingle(ctx, client, s.Path, expected)
 	}
-	if err != nil || !single {
-		return prefix, dir, nil //nolint:nilerr // the mirror meets the error again
+	if !single {
+		return nil, nil // after an error, the mirror meets it again
 	}
-	name := path.Base(prefix)
-	if !f.dryRun && f.service == "" {
+	if f.writes() {
 		if err := empty.Withdraw(filepath.Base(dir) == name); err != nil {
-			return "", "", mirrorFailure(err)
+			return nil, mirrorFailure(err)
 		}
 	}
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() { // else it goes into the directory, as with cp
-		if filepath.Base(dir) != name {
-			return "", "", cli.Usagef("%s is one value, and its file has the name %s", prefix, name).
-				WithHint("syncagent mirror %s %s", shell.Quote(prefix), shell.Quote(filepath.Join(filepath.Dir(dir), name)))
-		}
-		dir = filepath.Dir(dir)
+	if info, err := os.Stat(dir); err == nil && info.IsDir() || within.Shares() { // it goes into the directory, as with cp
+		s = within
+	} else if filepath.Base(dir) != name {
+		return nil, cli.Usagef("%s is one value, and its file has the name %s", s.Path, name).
+			WithHint("syncagent mirror %s %s", shell.Quote(s.Path), shell.Quote(filepath.Join(filepath.Dir(dir), name)))
 	}
 	f.settings.Include = []string{"/" + mirror.Escape(name)}
-	return path.Dir(prefix), dir, nil
+	switch {
+	case !f.canShare():
+		f.unshares = s.Shares() && !s.HasDirectory()
+	case !s.HasDirectory():
+		f.file = name
+	}
+	return s, nil
 }
 
-// isSingle reports whether a path has no values below it, and has or had a value itself, or else a file of its name at target.
-func isSingle(ctx context.Context, client *client.Client, valuePath, target string) (bool, error) {
+// canShare reports whether a single file with these settings can share its directory.
+func (f *mirrorOptions) canShare() bool {
+	return f.settings.Mode == string(mirror.ModePull) && f.settings.Swap != string(mirror.SwapDirectory)
+}
+
+// explainForm says why a refusal names a directory although the user has named a file. Single may be nil.
+func explainForm(refusal error, single *mirror.Single, f *mirrorOptions) error {
+	if single == nil || f.canShare() {
+		return refusal
+	}
+	return api.ErrorOf(refusal).WithHint("%s", hintSharing)
+}
+
+const hintSharing = "a single file takes its whole directory, except in mode pull without --swap directory"
+
+// hasFile reports whether target is a file with the name of a value.
+func hasFile(valuePath, target string) bool {
+	info, err := os.Lstat(target)
+	return err == nil && info.Mode().IsRegular() && info.Name() == path.Base(valuePath)
+}
+
+// isSingle reports whether a path has no values below it, and has or had a value itself, or else is expected to get one. After an error it
+// goes by that expectation: a new host has nothing else.
+func isSingle(ctx context.Context, client *client.Client, valuePath string, expected bool) (bool, error) {
 	var itself int64
 	r, err := client.KV.History(ctx, connect.NewRequest(&apiv1.HistoryRequest{Path: valuePath, Limit: 1}))
-	if err != nil {
-		info, missing := os.Lstat(target)
-		hasFile := missing == nil && info.Mode().IsRegular() && info.Name() == path.Base(valuePath)
-		if hasFile && api.CodeOf(err) == api.CodeNotArrived { // a new host has nothing else to go by
-			return true, nil
-		}
-		if !hasFile || api.CodeOf(err) != api.CodeNotFound {
-			return false, err
-		}
-	} else if !r.Msg.GetEntries()[0].GetDeleted() {
+	if err != nil && (!expected || api.CodeOf(err) != api.CodeNotFound) {
+		return expected, err
+	}
+	if err == nil && !r.Msg.GetEntries()[0].GetDeleted() {
 		itself = 1
 	}
 	below, err := client.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: valuePath}))
-	return err == nil && below.Msg.GetCount() <= itself, err
+	if err != nil {
+		return expected, err
+	}
+	return below.Msg.GetCount() <= itself, nil
 }
 
 // awaitSingle watches a mirror that has no files yet, and reports whether its prefix turned out to be a single value. Such a value
@@ -86,7 +117,8 @@ func awaitSingle(ctx context.Context, client *client.Client, m *mirrors.Mirror) 
 		case status.Files > 0:
 			return false
 		case status.State == mirror.StateIncomplete, status.State == mirror.StateHalted:
-			if single, _ := isSingle(ctx, client, status.Prefix, status.Dir); single { // after an error it is asked again
+			single, _ := isSingle(ctx, client, status.Prefix, hasFile(status.Prefix, status.Dir)) // after an error it is asked again
+			if single {
 				return true
 			}
 			wait = 10 * singlePoll

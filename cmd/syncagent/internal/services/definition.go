@@ -3,6 +3,7 @@
 package services
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -66,18 +67,21 @@ func (d *Definition) check() error {
 	if err := unit.CheckName("name", d.Name); err != nil {
 		return err
 	}
-	files := []string{d.To}
-	if d.Kind == unit.Render && !d.FromStore() {
-		files = []string{d.From, d.To}
-	}
-	if err := unit.CheckVisible(files...); err != nil {
-		return err
-	}
 	if record.Overlap(d.To, StateDir) {
 		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
 	}
 	_, err := d.text()
 	return err
+}
+
+// checkVisible refuses a definition whose unit cannot see its files on this host.
+func (d *Definition) checkVisible(ctx context.Context) error {
+	if d.Kind == unit.Render && !d.FromStore() {
+		if err := d.CheckVisible(ctx, d.From, false); err != nil {
+			return err
+		}
+	}
+	return d.CheckVisible(ctx, d.To, true)
 }
 
 // FromStore reports whether the definition is a template that is a value of the store.
@@ -119,12 +123,6 @@ func (d *Definition) On(name string) (Definition, error) {
 		return own, fmt.Errorf("%s: %w", d, err)
 	}
 	return own, nil
-}
-
-// collide reports whether two services cannot run on one host. A template may write into the directory of a mirror.
-func collide(a, b *unit.Service) bool {
-	nestedMirrors := a.Kind == unit.Mirror && b.Kind == unit.Mirror && record.Overlap(a.To, b.To)
-	return a.Unit() == b.Unit() || a.To == b.To || nestedMirrors
 }
 
 // find returns the definition of a unit; nil if there is none.

@@ -3,6 +3,7 @@
 package services
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -27,8 +28,17 @@ type File struct {
 	definitions []Definition // in the order of the file, which is the order in which they start
 }
 
-// Parse reads the text of a file. The error lists all faults with their lines.
-func Parse(name string, text []byte) (f File, err error) {
+// Parse reads the text of a file. The error lists all faults with their lines. The drop-ins of this host say what services can see.
+func Parse(ctx context.Context, name string, text []byte) (File, error) {
+	return parse(name, text, func(d *Definition) error {
+		if err := d.check(); err != nil {
+			return err
+		}
+		return d.checkVisible(ctx)
+	})
+}
+
+func parse(name string, text []byte, check func(*Definition) error) (f File, err error) {
 	groups, faults := config.ParseServices(text)
 	if len(groups) > maxGroups {
 		faults = append(faults, config.Fault{Message: fmt.Sprintf("%d groups, the limit is %d", len(groups), maxGroups)})
@@ -39,7 +49,7 @@ func Parse(name string, text []byte) (f File, err error) {
 		add := func(key string, d Definition) {
 			d.group, d.OfGroup = g.Name, true
 			d.Name = strings.ReplaceAll(d.Name, Self, "self") // a service without a name has that of its path
-			if err := d.check(); err != nil {
+			if err := check(&d); err != nil {
 				faults = append(faults, g.Fault(key, err.Error()))
 			}
 			f.definitions = append(f.definitions, d)
@@ -90,7 +100,7 @@ func (f *File) For(name string, groups []string) (all []Definition, err error) {
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(all, func(other Definition) bool { return collide(&d.Service, &other.Service) })
+		i := slices.IndexFunc(all, func(other Definition) bool { return collide(&d, &other, (*Definition).mayBeFile) })
 		switch {
 		case i < 0:
 			all = append(all, d)

@@ -33,7 +33,7 @@ func Check(ctx context.Context, env *cli.Env) error {
 			}
 			s, _, err := h.accept(publishedDir(), h.groups, false)
 			if err == nil {
-				_, err = h.runnable(s, h.groups)
+				_, err = h.runnable(ctx, s, h.groups)
 			}
 			h.Refusal = ""
 			return h.refuse(err)
@@ -80,23 +80,26 @@ func (h *host) refuse(err error) error {
 }
 
 // runnable returns the services that a file has for these groups, or why one of them cannot run here. It leaves out those that clash.
-func (h *host) runnable(s *Signed, groups []string) ([]Definition, error) {
+func (h *host) runnable(ctx context.Context, s *Signed, groups []string) ([]Definition, error) {
 	all, err := s.For(h.Name, groups)
 	for _, d := range all {
 		if why := d.closed(); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
 		}
+		if hidden := d.checkVisible(ctx); hidden != nil {
+			err = cmp.Or(err, fmt.Errorf("%s: %w", &d, hidden))
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	all, _, err = h.withoutClashes(all)
+	all, _, err = h.withoutClashes(ctx, all)
 	return all, err
 }
 
 // try changes the services to those that a verified file has for these groups. It is in force if they work.
 func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
-	all, err := h.runnable(s, groups)
+	all, err := h.runnable(ctx, s, groups)
 	if err != nil {
 		return err
 	}
@@ -127,7 +130,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 		all = h.Services
 	}
 	if err == nil {
-		all, reasons, err = h.withoutClashes(all)
+		all, reasons, err = h.withoutClashes(ctx, all)
 	}
 	if err == nil && inForce != nil {
 		err = h.catchUp(ctx, all)
@@ -159,7 +162,7 @@ func (h *host) awaitsGroup(inForce *Signed) bool {
 func (h *host) catchUp(ctx context.Context, want []Definition) error {
 	change := refusal{Old: without(h.Services, want), New: without(want, h.Services)}
 	if len(change.New) > 0 && same(change.New, h.Refused.New) {
-		staying, _, err := h.withoutClashes(without(h.Services, without(change.Old, h.Refused.Old)))
+		staying, _, err := h.withoutClashes(ctx, without(h.Services, without(change.Old, h.Refused.Old)))
 		if err != nil {
 			return err
 		}
@@ -173,7 +176,7 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 }
 
 // withoutClashes leaves out the definitions that collide with what was set up by hand, and says which.
-func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []string, err error) {
+func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Definition, clashes []string, err error) {
 	present, err := unit.ReadAll()
 	if err != nil {
 		return nil, nil, err
@@ -181,7 +184,7 @@ func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []st
 	byHand := map[unit.Service]string{}
 	for _, s := range present {
 		if !s.OfGroup {
-			s.To = h.place(s.To)
+			s.To = targetOf(s.From, h.place(s.To))
 			byHand[s] = s.Unit() + ", which was made by hand"
 		}
 	}
@@ -191,10 +194,11 @@ func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []st
 	for i := range h.cfg.Templates {
 		byHand[unit.Service{Kind: unit.Render, To: h.place(h.cfg.Templates[i].Destination)}] = "a template in " + h.cfg.File
 	}
+	isFile := func(d *Definition) bool { return d.isFileHere(ctx, h.env) }
 	for _, d := range all {
 		known := len(clashes)
 		for other, what := range byHand {
-			if collide(&d.Service, &other) {
+			if collide(&d, &Definition{Service: other}, isFile) {
 				clashes = append(clashes, fmt.Sprintf("%s does not run: it clashes with %s", &d, what))
 			}
 		}

@@ -60,6 +60,9 @@ func (m *memory) newTrial(want []Definition) *trial {
 func (m *memory) isInTheWay(destination string, want, added []Definition) bool {
 	earlier := Definition{Service: unit.Service{Kind: unit.Mirror, From: m.Mirrored[destination], To: destination}}
 	root := rootOf(destination)
+	if file := targetOf(earlier.From, destination); earlier.hasShared(file) {
+		return earlier.Heir(want) == nil && (keeperOf(added, destination) != nil || keeperOf(added, file) != nil)
+	}
 	if earlier.Heir(want) != nil { // unless somebody has cleared the directory while it had no service
 		return keeperOf(m.Services, destination) == nil && !mirror.HasMarker(root)
 	}
@@ -93,6 +96,9 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 	err := h.replace(ctx, t, excused)
 	if err == nil {
 		err = prove(ctx, t.New, excused)
+	}
+	if err == nil {
+		err = checkNested(want, func(d *Definition) bool { return mirror.ClaimAt(d.To) != mirror.ClaimsDirectory })
 	}
 	if err != nil {
 		return errors.Join(err, h.endTrial(ctx))
@@ -179,7 +185,11 @@ func (h *host) retire(ctx context.Context, d, heir *Definition) error {
 	if err := state.RemoveLeftovers(func(_ string, expires bool) bool { return expires }); err != nil {
 		return err
 	}
-	return mirror.DropGenerations(string(state), rootOf(d.To)) // they may hold deleted secrets
+	target := targetOf(d.From, d.To)
+	if !d.hasShared(target) {
+		target = rootOf(d.To)
+	}
+	return mirror.DropGenerations(string(state), target) // they may hold deleted secrets
 }
 
 // endTrial finishes the trial, if there is one, and takes it back unless it is decided. It can be repeated after an error or a crash.

@@ -69,7 +69,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if name == "-" {
 		name = "standard input"
 	}
-	file, err := services.Parse(name, text)
+	file, err := services.Parse(ctx, name, text)
 	if err != nil {
 		return err
 	}
@@ -81,6 +81,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		return err
 	}
 	if err := file.CheckAgainst(name, policy); err != nil {
+		return err
+	}
+	if err := file.CheckNested(ctx, env, name, policy); err != nil {
 		return err
 	}
 	before, err := readPublished(ctx, env, policy)

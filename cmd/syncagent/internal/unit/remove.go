@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -15,14 +17,21 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// Remove stops a service and removes its settings. The files that it wrote stay.
-func (s *Service) Remove(ctx context.Context) error {
+// Remove stops a service and removes its settings. The files that it wrote stay, and other mirrors may have their place.
+func (s *Service) Remove(ctx context.Context, env *cli.Env) error {
 	if err := Disable(ctx, s.Unit()); err != nil {
 		return err
 	}
-	if err := s.dropGenerations(); err != nil { // first: while the settings are there, the command can be repeated
+	state, err := s.state()
+	if err != nil {
+		return err
+	}
+	if err := s.dropGenerations(state); err != nil { // first: while the settings are there, the command can be repeated
 		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
+	}
+	if err := s.endClaim(state); err != nil { // a broken disk must not keep a service from being removed
+		env.Warn("the marker of %s still keeps other mirrors out: %v", s.To, err)
 	}
 	if err := os.Remove(s.File()); err != nil {
 		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
@@ -41,7 +50,11 @@ func Disable(ctx context.Context, name string) error {
 
 // ReportEnd tells the agent that the unit which kept these directories has ended on purpose. Otherwise the agent would miss it.
 func ReportEnd(ctx context.Context, env *cli.Env, name string, dirs ...string) error {
+	present, _ := ReadAll() // callers have read them before
 	for _, dir := range dirs {
+		if slices.ContainsFunc(present, func(s Service) bool { return s.To == dir && s.Unit() != name }) {
+			continue // the agent must still miss that one while it is stopped
+		}
 		gone := &apiv1.ReportMirrorRequest{Id: name[:min(len(name), maxReportID)], Ended: true, Mirror: &apiv1.Mirror{Prefix: "/", Dir: dir}}
 		if _, err := cli.Ask(ctx, env, env.Agent().Mirrors.ReportMirror, gone); err != nil {
 			return err
@@ -64,15 +77,31 @@ func (s *Service) DefaultState() string {
 	return JournalsBelow(filepath.Join(State, s.Name))
 }
 
-// dropGenerations removes the old generations of a stopped service.
-func (s *Service) dropGenerations() error {
+// state returns the state directory of a service that has its file.
+func (s *Service) state() (string, error) {
 	text, err := os.ReadFile(s.File())
-	if err != nil || s.Kind != Mirror {
-		return err
+	return cmp.Or(variableIn(text, s.VariableOf("state-dir")), s.DefaultState()), err
+}
+
+// dropGenerations removes the old generations of a stopped service.
+func (s *Service) dropGenerations(state string) (err error) {
+	if s.Kind != Mirror {
+		return nil
 	}
-	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), s.DefaultState())
 	for _, dir := range s.Reported() {
 		err = errors.Join(err, mirror.DropGenerations(state, dir))
+	}
+	return err
+}
+
+// endClaim lets other mirrors have the directory or file of a stopped service.
+func (s *Service) endClaim(state string) (err error) {
+	source := ""
+	if s.Kind == Mirror {
+		source = path.Clean(s.From)
+	}
+	for _, target := range s.Reported() {
+		err = errors.Join(err, mirror.EndClaim(state, source, target))
 	}
 	return err
 }

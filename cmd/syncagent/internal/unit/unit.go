@@ -5,6 +5,7 @@
 package unit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/internal/shell"
 	"syncagent/sync/template"
 )
 
@@ -88,14 +91,22 @@ func CheckName(what, name string) error {
 	return nil
 }
 
-// CheckVisible refuses files that a service cannot see.
-func CheckVisible(files ...string) error {
-	for _, file := range files {
-		if Hidden.MatchString(file) {
-			return cli.Usagef("%s: a service sees no home directories, and has a /tmp of its own", file).WithHint("choose a place such as /etc or /srv")
-		}
+// CheckVisible refuses a file that the service cannot see, or cannot write although it has to. A drop-in on this host may allow it.
+func (s *Service) CheckVisible(ctx context.Context, file string, writes bool) error {
+	if !Hidden.MatchString(file) {
+		return nil
 	}
-	return nil
+	setting := "ProtectHome"
+	if strings.HasPrefix(file, "/tmp") || strings.HasPrefix(file, "/var/tmp") {
+		setting = "PrivateTmp"
+	}
+	shown, _ := systemd.Ctl(ctx, "show", "--property=LoadState,"+setting, s.Unit()) // without an answer, the packaged unit counts
+	has := func(line string) bool { return slices.Contains(strings.Fields(shown), line) }
+	if has("LoadState=loaded") && (has(setting+"=no") || has(setting+"=read-only") && !writes) {
+		return nil
+	}
+	return cli.Usagef("%s: a service sees no home directories, and has a /tmp of its own", file).
+		WithHint("choose a place such as /etc or /srv, or add %s=no under [Service] with: systemctl edit %s", setting, shell.Quote(s.Unit()))
 }
 
 // Variable sets a flag of the service's command.
@@ -179,6 +190,9 @@ func (s *Service) Reported() []string {
 	names := []string{s.To}
 	if s.Kind == Mirror && path.Base(s.From) == filepath.Base(s.To) { // a single file
 		names = append(names, filepath.Dir(s.To))
+	}
+	if s.Kind == Mirror && s.From != "/" { // or the directory for one
+		names = append(names, filepath.Join(s.To, path.Base(s.From)))
 	}
 	if file, err := template.Behind(s.To); err == nil && s.Kind == Render {
 		names = append(names, file)
