@@ -158,3 +158,14 @@ func TestSharedDirectoryIsFilledAgainInAnyOrder(t *testing.T) {
 		b.expect(map[string]string{"a": "1", "b": "2"})
 	}
 }
+
+func TestFileOfAnEndedMirrorIsUnmanaged(t *testing.T) {
+	t.Parallel()
+	b, _ := endedBench(t)
+	b.opt.Prefix, b.opt.Dir = "/q", b.dir
+	m := b.run()
+	eventually(t, "filled", m.Filled)
+	if p, _ := m.Progress("/q/in/a"); !p.Unmanaged {
+		t.Errorf("%+v", p)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -48,7 +49,7 @@ func (m *Mirror) belongsToAnother(rel string) bool {
 	}
 	claims := func(dir, file string) bool {
 		_, err := m.disk.Lstat(filepath.Join(m.o.Dir, dir, fsys.MarkerOf(file)))
-		return err == nil
+		return err == nil && !rootdir.MarkerAt(filepath.Join(m.o.Dir, dir), file).Released
 	}
 	for dir := layout.Parent(rel); dir != "."; dir = layout.Parent(dir) {
 		if claims(dir, "") {
