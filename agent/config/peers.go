@@ -107,7 +107,7 @@ func templateEntry(t block) string {
 	for _, s := range foreignSettings {
 		v, there := t[s.name]
 		switch {
-		case !there:
+		case !there, isEmpty(v):
 		case s.field == "":
 			notes = append(notes, comment("%s: %s", s.name, s.note))
 		case added[s.field]:
@@ -115,6 +115,9 @@ func templateEntry(t block) string {
 		default:
 			added[s.field] = true
 			add(s.field, convertValue(s.field, v, destination))
+			if s.name == "owner" {
+				notes = append(notes, comment("owner: confd 0.16 ignores it; remove it unless this user should be able to change the file"))
+			}
 		}
 		delete(t, s.name)
 	}
@@ -126,6 +129,12 @@ func templateEntry(t block) string {
 		}
 	}
 	return "  - " + strings.Join(append(lines, notes...), "\n    ") + "\n"
+}
+
+// isEmpty reports whether a foreign setting is an empty text or list, which both programs treat as not set.
+func isEmpty(v any) bool {
+	list, isList := v.([]any)
+	return v == "" || isList && len(list) == 0
 }
 
 // convertValue returns a value of a foreign setting as a field of TemplateConfig has it.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,29 +12,35 @@ import (
 // fileOfConfd matches the placeholders by which a command of confd names its file.
 var fileOfConfd = regexp.MustCompile(`\{\{-?\s*\.(src|dest)\s*-?\}\}`)
 
-// convertCommand replaces those placeholders in a shell command. A check finds the new file below $SYNCAGENT_STAGED; every later command
-// finds it at its destination.
+// convertCommand replaces those placeholders in a shell command. Every command but a check finds the new file at its destination.
+//
+// A check gets a copy of the new file beside the destination, as from confd, because it may include its neighbours by relative names. The
+// destination itself would be the old file on a host without the private view, and check_in_place would let the application read a bad one.
 func convertCommand(command, destination string, isCheck bool) string {
+	name := filepath.Base(destination)
+	beside := `"$SYNCAGENT_DIR"/` + shell.Quote(".syncagent_check."+name) // no mirror publishes such a name
 	var out strings.Builder
-	copied := 0
+	copied, needsCopy := 0, false
 	for _, at := range fileOfConfd.FindAllStringSubmatchIndex(command, -1) {
 		out.WriteString(command[copied:at[0]])
 		copied = at[1]
-		open, file := openQuote(command[:at[0]]), destination
+		word := shell.Quote(destination)
 		if isCheck && command[at[2]:at[3]] == "src" {
-			file = "/" + filepath.Base(destination)
-			if open == "'" {
-				out.WriteString(`'"$SYNCAGENT_STAGED"'`)
-			} else {
-				out.WriteString("$SYNCAGENT_STAGED")
-			}
+			word, needsCopy = `"$staged"`, true
 		}
-		if quoted := shell.Quote(file); quoted != file {
-			file = open + quoted + open
+		if word != destination {
+			open := openQuote(command[:at[0]])
+			word = open + word + open
 		}
-		out.WriteString(file)
+		out.WriteString(word)
 	}
-	return out.String() + command[copied:]
+	out.WriteString(command[copied:])
+	if !needsCopy {
+		return out.String()
+	}
+	// The subshell keeps exec and trap from skipping the removal, and the line break ends a comment.
+	return fmt.Sprintf(`staged=%s; trap 'rm -f "$staged"' EXIT; cp -p --remove-destination "$SYNCAGENT_STAGED"/%s "$staged" && ( %s`+"\n)",
+		beside, shell.Quote(name), out.String())
 }
 
 // openQuote returns the quotation mark that is open at the end of a shell text, if any. Quoting begins anew within $(...).

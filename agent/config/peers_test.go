@@ -50,7 +50,7 @@ template {
 	if b.FileMode != 0o600 || len(b.OnChange) != 2 || time.Duration(b.Timeout) != 9*time.Second || time.Duration(b.Debounce.Min) != time.Second {
 		t.Errorf("%+v", b)
 	}
-	if d.Source != filepath.Join(dir, "templates/c.tmpl") || d.Owner != "7" || d.Check[0] != "c -t $SYNCAGENT_STAGED/c.cfg" || d.Functions != "confd" {
+	if d.Source != filepath.Join(dir, "templates/c.tmpl") || d.Owner != "7" || !strings.Contains(d.Check[0], `c -t "$staged"`) || d.Functions != "confd" {
 		t.Errorf("%+v", d)
 	}
 	_, err = parse("/x.yaml", []byte("templates:\n  - {source: /t, destination: /etc/a/a, perms: 0600, backup: true}\n"), noEnv, nil)
@@ -77,12 +77,15 @@ func TestPeerDirectories(t *testing.T) {
 			"0.hcl": `default_delimiters { left = "[[" right = "]]" } wait { min = "1s" max = "9s" }`, "a.hcl": consul("a", ""), "z.hcl": `wait { min = "2s" }`,
 		}, []string{`left_delimiter: "[["`, `{"max":"9s","min":"2s"}`}, nil},
 		{"wait is off", "a.hcl", map[string]string{"a.hcl": consul("a", "wait { enabled = false }")}, nil, []string{"debounce"}},
+		{"empty commands", ".", map[string]string{
+			"a.hcl": consul("b", `command = ""`) + consul("c", "exec { command = [] }"), "a.toml": confd("check_cmd = ''\nreload_cmd = ''"),
+		}, nil, []string{"on_change", "check"}},
 		{"what is left out", ".", map[string]string{
 			"a.hcl": `exec { reload_signal = "SIGHUP" } vault { token = "made-up" }` + "\n" + consul("a", "user = \"u\"\nuid = 7"), "a\nb.ctmpl": "{{ key 1 }}", ".git/b": consul("b", ""),
 		}, []string{"a.hcl: exec: ", "a.hcl: vault: ", "a b.ctmpl: ", ".git: ", "# uid: "}, []string{"made-up", "/t/b"}},
 		{"confd", ".", map[string]string{
 			"confd.toml": "prefix = \"production\"\ninterval = 5", "conf.d/web/a.toml": confd("Owner = \"nginx\"\nprefix = \"/own\""), "templates/a.tmpl": "x = 1",
-		}, []string{`prefix: "/production"`, `owner: "nginx"`, `source: "DIR/templates/a.tmpl"`, "confd.toml: interval: ", "a.toml: prefix: "}, []string{"a.tmpl: "}},
+		}, []string{`prefix: "/production"`, `owner: "nginx"`, "# owner: ", `source: "DIR/templates/a.tmpl"`, "confd.toml: interval: ", "a.toml: prefix: "}, []string{"a.tmpl: "}},
 		{"one resource of confd", "conf.d/a.toml", map[string]string{"confd.toml": `prefix = "/p"`, "conf.d/a.toml": confd("")},
 			[]string{`prefix: "/p"`, `source: "DIR/templates/a.tmpl"`}, nil},
 	} {
