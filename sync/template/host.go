@@ -82,6 +82,9 @@ func (r *run) getenv(name string) (string, bool, error) {
 		return "", false, r.foreign
 	}
 	value, set := os.LookupEnv(name)
+	if set {
+		r.used.variables[name] = struct{}{}
+	}
 	return value, set, nil
 }
 

@@ -1,6 +1,9 @@
 package template
 
 import (
+	"context"
+	"maps"
+	"slices"
 	"text/template/parse"
 
 	"syncagent/crdtstore/record"
@@ -29,9 +32,12 @@ func literalCallAt(p *parse.PipeNode, i int) (literalCall, bool) {
 	return literalCall{function.Ident, text.Text}, true
 }
 
-// addNamed records the paths and lists that some calls would read.
+// addNamed records the paths, lists and variables that some calls would read.
 func (r *run) addNamed(calls []literalCall) {
 	for _, c := range calls {
+		if c.readsVariable() {
+			_, _, _ = r.getenv(c.argument) // it fails when the call is reached
+		}
 		key, isList := c.reads()
 		if key == "" {
 			continue
@@ -59,3 +65,30 @@ func (c literalCall) reads() (key string, isList bool) {
 	}
 	return "", false
 }
+
+func (c literalCall) readsVariable() bool {
+	return slices.Contains([]string{"env", "envOrDefault", "mustEnv", "getenv"}, c.function)
+}
+
+// Variables returns the sorted names of this process's environment variables that the template reads or names. A process without them may
+// render another text. If the template cannot be rendered, computed names may be missing.
+func (s *Source) Variables(ctx context.Context) []string {
+	if s.o.Stored {
+		return nil
+	}
+	var result Result
+	_, err := s.store.View(ctx, func(r Reader) error {
+		result, _ = s.from(ctx, r) // a failure has names, too
+		return nil
+	})
+	if err != nil {
+		result, _ = s.from(ctx, noValues{})
+	}
+	return slices.Sorted(maps.Keys(result.Used.variables))
+}
+
+// noValues stands in for a store that does not answer.
+type noValues struct{}
+
+func (noValues) Get(string) (Value, bool, error)            { return Value{}, false, nil }
+func (noValues) List(string, bool, func(Value) error) error { return nil }

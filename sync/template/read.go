@@ -121,6 +121,8 @@ type Used struct {
 
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
+	variables map[string]struct{} // those of the environment that are set, and that the template reads or names
+
 	templates [sha256.Size]byte // see addTemplate
 
 	unfinished string // a template among the files that was open for writing; empty: none
@@ -130,7 +132,7 @@ type Used struct {
 func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
-		unread: map[string]struct{}{}, named: mirror.Values{},
+		unread: map[string]struct{}{}, named: mirror.Values{}, variables: map[string]struct{}{},
 	}
 }
 

@@ -138,6 +138,9 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if f.follows() {
 		env.BecomeDaemon(ctx)
 	}
+	if f.service != "" || f.dryRun {
+		warnOfOwner(env, &f.settings, args[1])
+	}
 	return keepDirectory(ctx, env, args[0], args[1], f)
 }
 

@@ -214,6 +214,9 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	if err != nil {
 		return err
 	}
+	if f.service != "" || f.dryRun {
+		warnOfVariables(ctx, env, m.Template(), f.service)
+	}
 	if f.service != "" {
 		if !selfpath.In(file) { // else the service keeps it, and follows the name
 			file = m.Template().Path()
