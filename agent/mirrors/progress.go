@@ -35,7 +35,7 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 	files := s.services.files(q.PathVersion)
 	for _, one := range s.current().list {
-		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot()}
+		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot(), rendered: one.template != nil}
 		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
 		files = append(files, f)
 	}
@@ -53,6 +53,7 @@ type namedFile struct {
 	name, scope string
 	rollouts    bool
 	gate        *gateState // nil: none
+	rendered    bool       // by a template
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
@@ -158,7 +159,7 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	takenBack := q.visible && f.Version.Compare(q.shown) > 0 // it still has what a rollout has taken back
 	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
-	stuck := !there && q.concerns(&f.fileState)
+	stuck := !there && q.concerns(f)
 	switch {
 	case stuck && f.Kind == progress.FaultStopped && f.gate != nil && f.gate.last.Held:
 		p := at(progress.StageNone, of+mirror.HeldBack+f.gate.last.brief)
@@ -186,8 +187,9 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 }
 
 // concerns reports whether the fault of a file is about the version in the question, or a later one. The fault of a stopped removal has
-// no version. It is none for a value of a rollout, which replaces that removal.
-func (q question) concerns(f *fileState) bool {
+// no version. It is none for a value that replaces that removal. No fault of a template has a version, so there only a rollout is sure to
+// replace it.
+func (q question) concerns(f *namedFile) bool {
 	if f.Fault == "" {
 		return false
 	}
@@ -198,7 +200,8 @@ func (q question) concerns(f *fileState) bool {
 		return !q.visible
 	}
 	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
-	return !ofRemoval || !q.rollouts || !q.visible
+	replaced := q.visible && (q.rollouts || !f.rendered)
+	return !ofRemoval || !replaced
 }
 
 // whyUnmanaged says why the file of a deleted value stays.

@@ -69,7 +69,7 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 		if behind && one.followsGroups() && s.isOfOwnGroup(p.Path) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
-		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot()})
+		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot(), one.status.GetMode() == api.ModeTemplate})
 	}
 	return all
 }

@@ -83,6 +83,20 @@ func TestHeldRemovalDoesNotFailTheValueThatRestoresIt(t *testing.T) {
 	}
 }
 
+func TestRefusedRemovalDoesNotFailTheValueThatRestoresIt(t *testing.T) {
+	t.Parallel()
+	f := fileState{mirrored: true, Progress: mirror.Progress{Version: at(1), Fault: "rolled back"}}
+	for _, restored := range []bool{false, true} {
+		q := question{PathVersion: progress.PathVersion{Path: "/p/a", Version: at(2)}, shown: at(2), visible: restored}
+		if got := stageOf(&namedFile{fileState: f}, q); got.Stage != progress.StageNone || (got.Fault == "") != restored {
+			t.Errorf("restored %v: %+v", restored, got)
+		}
+		if got := stageOf(&namedFile{fileState: f, rendered: true}, q); got.Fault == "" {
+			t.Errorf("restored %v: the fault of a template is lost", restored)
+		}
+	}
+}
+
 // twin is a report of a mirror with the directory /pod/certs.
 func twin(process, journal, volume, boot string) *apiv1.ReportMirrorRequest {
 	r := report("/pod/certs", "pull")
