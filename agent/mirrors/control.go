@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -191,7 +192,10 @@ func (one *Mirror) startOver(ctx context.Context, dryRun bool) (*apiv1.ResetMirr
 	}
 	steps, err := one.PreviewReset(ctx)
 	if halt, ok := errors.AsType[*mirror.HaltError](err); ok {
-		hint := "put a directory there first: a reset makes none of this"
+		hint := "a reset cannot help with this; remove the cause first, or give the mirror another directory"
+		if info, err := os.Stat(halt.Dir); err != nil || !info.IsDir() {
+			hint = "put a directory there first: a reset does not replace what is in its way"
+		}
 		if halt.Behind != "" {
 			hint = fmt.Sprintf("write `dir: %s` in the configuration, then run syncagent reload", halt.Behind)
 		}

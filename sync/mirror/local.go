@@ -67,7 +67,7 @@ func (s *session) takeLocal() {
 
 // noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
 func (s *session) noteSpecial(path string) {
-	if s.filter.Takes(path) && !s.leavesOut(path, false) {
+	if s.o.publishes() && s.filter.Takes(path) && !s.leavesOut(path, false) {
 		s.special[path] = true
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -183,6 +184,9 @@ func (s *session) isTaken(i plan.Item) bool {
 func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, stays bool) {
 	next := s.succeed(i)
 	if !next.old.Valid {
+		if info, err := s.dir.top.Lstat(next.at); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			return []string{fmt.Sprintf("a symbolic link becomes a file with mode %04o", next.kept.ModeFor(i.Desired))}, false
+		}
 		return nil, false
 	}
 	if sameContent {

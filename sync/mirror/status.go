@@ -121,7 +121,7 @@ func (s *session) pathFaults() map[string]pathFault {
 		faults[p] = pathFault{reason: why}
 	}
 	for p := range found.held {
-		faults[p] = pathFault{reason: "its removal is held, with too many others", kind: progress.FaultRemoval}
+		faults[p] = pathFault{reason: "its removal is held, as the mirror would lose all or too many of its files", kind: progress.FaultRemoval}
 	}
 	for p := range now.Pending.Waiting() {
 		if now.Pending.Decision.Held {

@@ -280,6 +280,18 @@ func TestPreviewNamesModesAndOwners(t *testing.T) {
 	}
 }
 
+func TestPreviewNamesALinkThatBecomesAFile(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.write("private", "0")
+	must(t, os.Symlink("private", b.path("link")))
+	b.src.write(put("/p/link", "1"))
+	got, err := b.mirror().Preview(t.Context())
+	if err != nil || !slices.Contains(got, Step{Replace, "/p/link", "a symbolic link becomes a file with mode 0644"}) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 func TestFilesBeforeTheFirstRunAreNoEdits(t *testing.T) {
 	t.Parallel()
 	for _, first := range []Options{{}, {Check: []string{"false"}}, {Trial: []string{"false"}}} {

@@ -51,7 +51,8 @@ func warnOfWayBack(env *cli.Env, who string, i acl.Invitation, adminKey string) 
 	spread := "give it to new hosts in place of the old one"
 	end := "syncagent acl retire " + shell.Quote(i.Name)
 	if i.Permanent {
-		spread = "put it in place of the old one on every other host, and restart the agents: see docs/fleet.md"
+		spread = "put it in place of the old one on every other host, and restart the agents: see docs/fleet.md\n" +
+			"  # on hosts that follow a services file, also run `syncagent services enable` again"
 		end = "syncagent acl revoke " + shell.Quote(i.Name)
 	}
 	env.Warn("with the invitation %s, %s can join again under a new key until %s, and read what %s may read",

@@ -184,7 +184,7 @@ var expansion = regexp.MustCompile(`(^|[^\\])\$[\w{($@*#?!-]`)
 
 func refers(value string) error {
 	if expansion.MatchString(value) {
-		return errors.New("may refer to a variable by its $" + asItIs)
+		return errors.New("may refer to a variable by its $" + asItIs + ", or else write the value out")
 	}
 	return nil
 }

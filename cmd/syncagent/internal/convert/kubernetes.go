@@ -119,7 +119,8 @@ func (p *pairs) object(o *kubeObject, below string) error {
 	case encrypted(o.Kind):
 		return errorf("it is encrypted by SOPS").WithHint("%s", decryptSOPS)
 	default:
-		return errorf("a %s of Kubernetes has no values; a Secret or a ConfigMap has", o.Kind)
+		return errorf("a %s of Kubernetes has no values; a Secret or a ConfigMap has", o.Kind).
+			WithHint("take the other objects out of the file, or import the output of: kubectl get secret,configmap -o json")
 	}
 	p.secret = o.Kind == "Secret"
 	values := map[string]string{}

@@ -48,8 +48,8 @@ func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string
 			return
 		}
 		if why := box.obstacle(dir, func(at string) bool { return overrides || mayWrite(u, groups, at) }); why != "" {
-			found = append(found, fmt.Sprintf("%s: the agent's unit cannot write %s: %s; "+
-				"or take it out of this file, and run syncagent mirror or render with --service NAME", key, dir, why))
+			found = append(found, fmt.Sprintf("%s: the agent's unit cannot write %s: "+
+				"take it out of this file, and run syncagent mirror or render with --service NAME; or, to leave it to the agent: %s", key, dir, why))
 		}
 	}
 	for i, m := range cfg.Mirrors {

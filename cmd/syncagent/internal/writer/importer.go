@@ -294,6 +294,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
 		next := after(put, v.Value, old, sha256.Sum256(v.content))
 		if next == old {
+			i.modes.addUnchanged(path, v.Value, old.mode)
 			i.keep(path, old.version)
 			continue
 		}

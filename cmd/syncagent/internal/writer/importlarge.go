@@ -58,6 +58,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		}
 	}
 	if errors.Is(err, errUnchanged) {
+		i.modes.addUnchanged(path, v, old.mode)
 		i.keep(path, old.version)
 		return nil
 	}
@@ -122,6 +123,7 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 		i.report.Written++
 		i.modes.add(path, l.value, l.old.mode, l.mode)
 	case errors.Is(err, errUnchanged):
+		i.modes.addUnchanged(path, l.value, l.old.mode)
 		i.keep(path, l.old.version)
 		return nil
 	case api.CodeOf(err) == api.CodeTooLarge:

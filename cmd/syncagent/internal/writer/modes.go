@@ -113,6 +113,20 @@ func (w modeWarnings) add(path string, v *convert.Value, old, now uint32) {
 	w[text] = paths
 }
 
+// addUnchanged notes a file that is not written, if a chmod may have been meant to change who reads or runs it.
+func (w modeWarnings) addUnchanged(path string, v *convert.Value, stored uint32) {
+	const text = "the stored mode stays, since the file has one that a umask gives to every new file"
+	const readOrRun = 0o144
+	file := uint32(v.File.Perm())
+	usual := file == 0o644 || file == 0o664 || file == 0o775 || file == 0o666&^userfile.Umask()
+	if v.Chosen || v.FromGit || !usual || stored == 0 || (file^stored)&readOrRun == 0 {
+		return
+	}
+	paths := w[text]
+	paths.add(fmt.Sprintf("%s (%04o, not %04o)", path, stored, file))
+	w[text] = paths
+}
+
 func (w modeWarnings) print(env *cli.Env) {
 	for _, text := range slices.Sorted(maps.Keys(w)) {
 		env.Warn("%s: %s", text, w[text])

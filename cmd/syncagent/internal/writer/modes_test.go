@@ -44,3 +44,26 @@ func TestImportWidensNoModeInSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestImportWarnsOfAChmodThatChangesNothing(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		value  convert.Value
+		stored uint32
+		warns  bool
+	}{
+		{"chmod 644 of a key", convert.Value{File: 0o644}, 0o600, true},
+		{"chmod -x", convert.Value{File: 0o644}, 0o755, true},
+		{"no stored mode", convert.Value{File: 0o644}, 0, false},
+		{"another umask", convert.Value{File: 0o664}, 0o644, false},
+		{"--mode", convert.Value{File: 0o644, Chosen: true}, 0o600, false},
+		{"a key in git", convert.Value{File: 0o664, FromGit: true}, 0o600, false},
+		{"no file", convert.Value{}, 0o600, false},
+	} {
+		w := modeWarnings{}
+		w.addUnchanged("/a", &c.value, c.stored)
+		if (len(w) > 0) != c.warns {
+			t.Errorf("%s: %v", c.name, w)
+		}
+	}
+}

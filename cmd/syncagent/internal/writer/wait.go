@@ -173,7 +173,8 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 	}
 	if unmirrored {
 		f.Message += ": no agent has a mirror for it"
-		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one"
+		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one; " +
+			"a host runs those of a services file only after `syncagent services enable`"
 	}
 	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))
 	return f
