@@ -25,6 +25,7 @@ type example struct {
 	then   string
 	with   map[string]string   // what this reader writes in place of some words
 	adapt  func(string) string // rewrites the block, where that depends on what has happened on the hosts
+	saveAs string              // the block is the text of this file
 	except string              // why no host types it: who runs it, or what it shows
 }
 
@@ -75,6 +76,8 @@ func (r *reader) read(file string, examples ...example) {
 			block = e.adapt(block)
 		}
 		switch {
+		case e.saveAs != "":
+			block = "cat >" + e.saveAs + " <<'END'\n" + block + "END"
 		case language == "console":
 			r.console(block)
 		case language == "yaml":

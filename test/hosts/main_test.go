@@ -18,6 +18,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -33,6 +34,12 @@ var (
 // are here that certbot needs.
 const packages = "systemd,systemd-sysv,dbus,iproute2,procps,nginx-light,haproxy,cron,openssl,curl,ca-certificates,less," +
 	"certbot,python3-acme,python3-cffi-backend,dehydrated,lego,pebble"
+
+// applicationPackages are only on the hosts of applicationsTest, as they make every boot slower.
+const (
+	applicationPackages = "openssh-server sudo postgresql postfix bind9 bind9-dnsutils prometheus"
+	applicationsTest    = "TestApplications"
+)
 
 // base has the layers of the system that all hosts begin with, as an overlay mount names them. It is empty if none can be started.
 var base = os.Getenv("HOSTS_BASE")
@@ -114,6 +121,36 @@ mv -T "$new" "$4" || rm -r "$new" # another run was faster`, "sh", packages, rel
 	return dir, nil
 }
 
+// withApplications returns the layers of a system that also has applicationPackages. The new one is kept beside the system.
+func withApplications(system string) (layers string, err error) {
+	dir := fmt.Sprintf("%s-%08x", system, crc32.ChecksumIEEE([]byte(applicationPackages)))
+	layers = dir + ":" + system
+	if _, err := os.Stat(dir); err == nil {
+		return layers, nil
+	}
+	fmt.Println("installing", applicationPackages)
+	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
+mkdir -m 755 /mnt/upper /mnt/work /mnt/root
+mount -t overlay overlay -o "lowerdir=$2,upperdir=/mnt/upper,workdir=/mnt/work" /mnt/root
+mount -t proc proc /mnt/root/proc
+for file in /etc/resolv.conf /etc/hosts; do touch "/mnt/root$file"; mount --bind -o ro "$file" "/mnt/root$file"; done
+env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive chroot /mnt/root sh -ec '
+	printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d # nothing may start on this machine
+	chmod +x /usr/sbin/policy-rc.d
+	echo postfix postfix/main_mailer_type select Local only | debconf-set-selections
+	apt-get update
+	apt-get install -y --no-install-recommends $1
+	apt-get clean
+	rm /usr/sbin/policy-rc.d' sh "$1" >/mnt/log 2>&1 || { tail -n 20 /mnt/log; exit 1; }
+new=$(mktemp -d "$3.XXXXXX")
+cp -a /mnt/upper/. "$new"
+mv -T "$new" "$3" || rm -r "$new" # another run was faster`, "sh", applicationPackages, system, dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install the applications: %w: %s", err, out)
+	}
+	return layers, nil
+}
+
 // runApart runs each test that -run selects in a process of its own.
 func runApart() error {
 	system, err := debian()
@@ -135,14 +172,27 @@ func runApart() error {
 	if err != nil {
 		return err
 	}
-	layer, err := installed(plain, system, scratch)
-	if err != nil {
-		return err
+	usual := sync.OnceValues(func() (string, error) { return installed(plain, system, filepath.Join(scratch, "usual")) })
+	layersOf := func(test string) (string, error) {
+		if test != applicationsTest || testing.Short() {
+			return usual()
+		}
+		larger, err := withApplications(system)
+		if err != nil {
+			return "", err
+		}
+		return installed(plain, larger, filepath.Join(scratch, "applications"))
 	}
 	var tests errgroup.Group
 	tests.SetLimit(*atOnce)
 	for name := range strings.FieldsSeq(string(names)) {
-		tests.Go(func() error { return inNamespaces(name, layer+":"+system) })
+		tests.Go(func() error {
+			layers, err := layersOf(name)
+			if err != nil {
+				return err
+			}
+			return inNamespaces(name, layers)
+		})
 	}
 	return tests.Wait()
 }
@@ -156,13 +206,12 @@ func uncompressed(pkg, scratch string) (string, error) {
 	return filepath.Join(scratch, "syncagent.deb"), nil
 }
 
-// installed returns a layer over the system in which the package is installed, as in the image of a machine. The tests of the
-// installation purge it, and install /root/syncagent.deb on the running host.
+// installed makes a layer over the system in which the package is installed, as in the image of a machine, and returns all layers.
+// The tests of the installation purge it, and install /root/syncagent.deb on the running host.
 //
 // The layer also masks what no host uses and each would pay for: logins, the timers of apt, and the generators for disks, terminals
 // and init scripts, which run at every daemon-reload.
-func installed(pkg, system, scratch string) (string, error) {
-	layer := filepath.Join(scratch, "installed")
+func installed(pkg, system, layer string) (string, error) {
 	cmd := exec.Command("unshare", "--mount", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
 mkdir -m 755 /mnt/upper /mnt/work /mnt/root
 mount -t overlay overlay -o "lowerdir=$2,upperdir=/mnt/upper,workdir=/mnt/work" /mnt/root
@@ -171,14 +220,14 @@ env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot /mnt/root sh 
 	dpkg -i /root/syncagent.deb
 	systemctl mask systemd-logind.service getty.target e2scrub_reap.service apt-daily.timer apt-daily-upgrade.timer
 	mkdir /etc/systemd/system-generators
-	for generator in /lib/systemd/system-generators/*; do
+	for generator in /lib/systemd/system-generators/systemd-*; do
 		ln -s /dev/null "/etc/systemd/system-generators/${generator##*/}"
 	done'
 cp -a /mnt/upper "$3"`, "sh", pkg, system, layer)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("install %s: %w: %s", pkg, err, out)
 	}
-	return layer, nil
+	return layer + ":" + system, nil
 }
 
 // inNamespaces runs one test where it has its own processes, mounts and network. They end with it.
