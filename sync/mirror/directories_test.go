@@ -159,6 +159,21 @@ func TestFilesOfEditorsAreNotPublished(t *testing.T) {
 	}
 }
 
+func TestPullMirrorDoesNotAdviseToPublishLinks(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/conf", "1"))
+	m := b.run()
+	eventually(t, "the file is there", func() bool { return m.Status().State == StateOK && m.Status().Files == 1 })
+	must(t, os.Symlink("conf", b.path("link")), os.Remove(b.path("conf")))
+	eventually(t, "the mirror has seen both", func() bool { _, err := os.Stat(b.path("conf")); return err == nil })
+	b.src.write(put("/p/other", "1"))
+	eventually(t, "it has reported since", func() bool { return m.Status().Files == 2 })
+	if notes := m.Status().Notes; len(notes) > 0 {
+		t.Errorf("notes: %q", notes)
+	}
+}
+
 // TestLeftOutNamesArePublishedOnRequest holds that a pattern that names them takes them, that a general one does not, and
 // that what the source has already is still followed.
 func TestLeftOutNamesArePublishedOnRequest(t *testing.T) {
