@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 	"syncagent/test/wire"
 )
 
@@ -27,6 +28,15 @@ var (
 // TestG11_PartitionsHeal runs schedules of partitions, loss and restarts with writes all the while. After the heal all
 // agents have to be equal within 10 virtual seconds, and show of every path the highest acknowledged version.
 func TestG11_PartitionsHeal(t *testing.T) {
+	for _, layout := range shapes {
+		t.Run(layout.name, func(t *testing.T) { runSchedules(t, layout) })
+	}
+}
+
+func runSchedules(t *testing.T, layout shape) {
+	if len(layout.hubs) > 0 {
+		testslow.Mark(t)
+	}
 	first := *seed
 	if first == 0 {
 		first = testseed.For(t)
@@ -45,7 +55,7 @@ func TestG11_PartitionsHeal(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) {
 			t.Parallel() // one alone keeps little more than one core busy
 			bubble.Test(t, func(t *testing.T) {
-				h, w := runSchedule(t, s)
+				h, w := runSchedule(t, layout, s)
 				mu.Lock()
 				defer mu.Unlock()
 				heals = append(heals, h...)
@@ -76,10 +86,10 @@ func (h *history) note(v record.Version, ops []crdtstore.Op) {
 }
 
 // runSchedule returns how long each of its heals took, and how many writes there were.
-func runSchedule(t *testing.T, seed uint64) (heals []time.Duration, writes int) {
+func runSchedule(t *testing.T, layout shape, seed uint64) (heals []time.Duration, writes int) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	n := 3 + r.IntN(*largest-2)
-	f := newFleet(t, n, time.Duration(1+r.IntN(40))*time.Millisecond, seed)
+	f := layout.newFleet(t, n, time.Duration(1+r.IntN(40))*time.Millisecond, seed)
 	defer f.close()
 	for _, a := range f.agents {
 		if r.IntN(3) == 0 {

@@ -33,16 +33,19 @@ func (w *Network) DialTCP(i int) func(context.Context, string) (net.Conn, error)
 	return func(ctx context.Context, hostPort string) (net.Conn, error) {
 		ip, _, _ := net.SplitHostPort(hostPort)
 		to, known := w.hosts[ip]
-		for !known || w.isCut(Link{i, to}) || w.isCut(Link{to, i}) {
+		for !known || w.IsShop(to) || w.isCut(Link{i, to}) || w.isCut(Link{to, i}) {
 			select {
 			case <-ctx.Done():
 				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
 			case <-time.After(resend):
 			}
 		}
+		if w.IsShop(i) {
+			time.Sleep(2 * w.latency) // the handshake of TCP matters on long lines
+		}
 		w.mu.Lock()
 		l := w.listeners[hostPort]
-		from := &net.TCPAddr{IP: place(i), Port: 32768 + w.dice.IntN(28000)}
+		from := &net.TCPAddr{IP: w.source(i), Port: 32768 + w.dice.IntN(28000)}
 		w.mu.Unlock()
 		refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 		if l == nil {

@@ -30,6 +30,9 @@ type Network struct {
 	dice  *rand.Rand
 	hosts map[string]int // agents by IP address
 
+	hubs   []int         // see SetStar
+	opened map[Link]bool // by the NATs of shops
+
 	listeners map[string]*Listener // of TCP, by host:port
 }
 
@@ -72,7 +75,8 @@ func (w *Network) drops(from int, to net.Addr) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.cut[Link{from, w.hosts[u.IP.String()]}] || w.loss > 0 && w.dice.Float64() < w.loss
+	link := Link{from, w.hosts[u.IP.String()]}
+	return !w.passesNAT(link) || w.cut[link] || w.loss > 0 && w.dice.Float64() < w.loss
 }
 
 // endpoint is an agent's end of the network.
