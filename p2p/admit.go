@@ -289,9 +289,13 @@ func (ad *admission) absentPeers() (peers []peer.ID) {
 func (ad *admission) offerPolicy(ctx context.Context, p peer.ID) error {
 	known, _ := ad.book.Get(p)
 	addrs := slices.Clip(known.Addrs)
+	var answered []ma.Multiaddr
 	for _, t := range ad.gate.Bootstrap() {
 		if t.ID == p || t.ID == "" {
 			addrs = append(addrs, t.Addr)
+		}
+		if t.Found == p {
+			answered = append(answered, t.Addr)
 		}
 	}
 	err := fmt.Errorf("%s has no address for TCP", p)
@@ -299,12 +303,32 @@ func (ad *admission) offerPolicy(ctx context.Context, p peer.ID) error {
 		if peeraddr.Transport(a) != "tcp" {
 			continue
 		}
-		err = ad.handshakeWith(ctx, p, a)
+		if slices.ContainsFunc(answered, a.Equal) {
+			err = ad.handshakeAgain(ctx, p, a)
+		} else {
+			err = ad.handshakeWith(ctx, p, a)
+		}
 		if err == nil {
 			return nil
 		}
 	}
 	return err
+}
+
+// otherPeerError names the host that has answered in place of the wanted one.
+type otherPeerError peer.ID
+
+func (e otherPeerError) Error() string { return peer.ID(e).String() + " answers there" }
+
+// handshakeAgain is handshakeWith at an address at which the peer has answered before. If another host does so now, that may be a load
+// balancer.
+func (ad *admission) handshakeAgain(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
+	for tries := 1; ; tries++ {
+		err := ad.handshakeWith(ctx, p, a)
+		if !errors.As(err, new(otherPeerError)) || tries == nethost.BalancerTries {
+			return err
+		}
+	}
 }
 
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any
@@ -314,10 +338,11 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 	if err != nil {
 		return err
 	}
-	asking, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	asking, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
+		began := time.Now()
 		s, hangUp, dialErr := ad.handshaker.connect(asking, place)
 		if dialErr != nil {
 			err = dialErr
@@ -326,12 +351,12 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 		defer hangUp()
 		unwanted := p != "" && s.RemotePeer() != p
 		if unwanted || s.RemotePeer() == ad.self.PeerID() {
-			err = fmt.Errorf("%s answers there", s.RemotePeer())
+			err = otherPeerError(s.RemotePeer())
 			continue
 		}
 		err = ad.handshaker.asStranger(asking, s)
 		if err == nil && ad.gate.joining.Load() && ad.isMember() {
-			ad.connectTo(ctx, s)
+			ad.connectTo(ctx, s, time.Since(began))
 		}
 		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
 			return err
@@ -341,10 +366,10 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 }
 
 // connectTo connects to the member that has just admitted this host. If that fails, the dialer finds it again.
-func (ad *admission) connectTo(ctx context.Context, s sec.SecureConn) {
+func (ad *admission) connectTo(ctx context.Context, s sec.SecureConn, took time.Duration) {
 	at, err := manet.FromNetAddr(s.RemoteAddr())
 	if err == nil {
-		err = ad.dialer.Connect(ctx, s.RemotePeer(), []ma.Multiaddr{at})
+		err = ad.dialer.ConnectAt(ctx, s.RemotePeer(), at, took)
 	}
 	if err != nil {
 		ad.log.Debug("not connected after the handshake", "peer", s.RemotePeer(), "err", err)

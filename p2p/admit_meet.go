@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
@@ -144,7 +143,7 @@ func invitesPermanently(rights record.Rights) bool {
 
 // meetAt looks at the hosts behind one address, and notes the outcome in m.
 func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) {
-	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	places, _ := ad.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
 	m.refusal = ""
@@ -190,7 +189,8 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 	if err != nil {
 		return "", err
 	}
-	asking, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	began := time.Now()
+	asking, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	s, hangUp, err := ad.handshaker.connect(asking, place)
 	if err != nil {
@@ -209,10 +209,10 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 		return id, err
 	}
 	if !wasMember && !ad.handshaker.isNew() { // only now may it have the policy, without which it may take this host for a stranger
-		if err := ad.handshakeWith(ctx, id, at.Addr); err != nil {
+		if err := ad.handshakeAgain(ctx, id, at.Addr); err != nil {
 			return id, err
 		}
 	}
 	ad.gate.resetHangUps(id)
-	return id, ad.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
+	return id, ad.dialer.ConnectAt(ctx, id, at.Addr, time.Since(began))
 }

@@ -31,47 +31,63 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 	if a.Text == "" {
 		a.Text = a.ID.String()
 	}
-	r, addrs := result{of: a, id: a.ID}, a.addrs
+	r := result{of: a, id: a.ID}
 	if a.ID == "" {
 		if id := d.ConnectedAt(placeOf(a.Addr)); id != "" {
 			d.o.Gate.Pin(a.Text, id)
 			r.id = id
 			return r
 		}
-		id, at, err := d.whoIsAt(ctx, a.Target)
-		r.self = id == d.o.Host.ID()
-		if r.self || err != nil {
-			r.err = err
-			return r
+		r.id = d.memberAt(a.Target)
+		if r.id == "" {
+			return d.probeAndConnect(ctx, a)
 		}
-		d.o.Gate.Pin(a.Text, id)
-		r.id, addrs = id, []ma.Multiaddr{at}
+		d.o.Gate.Pin(a.Text, r.id)
 	}
-	byTCP, byQUIC := peeraddr.ByTransport(addrs)
-	switch {
-	case a.ways == allWays, len(byQUIC) == 0, d.o.Knocker == nil:
-		r.err = d.Connect(ctx, r.id, addrs)
-	case a.ways == onlyTCP && len(byTCP) > 0:
-		r.err = d.connectOnlyAt(ctx, r.id, byTCP)
-	default:
-		r.answered, r.err = d.connectOrKnock(ctx, r.id, byTCP, byQUIC)
-		if r.err != nil && a.ways == knockAndBlind && d.connectBlindly(ctx, r.id, byQUIC, a.blinds) {
-			r.err = nil
-		}
-	}
+	r.err = d.orByQUIC(ctx, r.id, a.addrs, hangsAfter, func() (err error) {
+		r.answered, err = d.connectBy(ctx, r.id, a)
+		return err
+	})
 	return r
 }
 
-// whoIsAt is FindPeer, which it saves at the first attempt if a member has this address in its record.
-func (d *Dialer) whoIsAt(ctx context.Context, t peeraddr.Target) (peer.ID, ma.Multiaddr, error) {
+// connectBy dials a peer by the ways of an attempt, and reports whether a knock got an answer.
+func (d *Dialer) connectBy(ctx context.Context, id peer.ID, a attempt) (answered bool, err error) {
+	byTCP, byQUIC := peeraddr.ByTransport(a.addrs)
+	switch {
+	case a.ways == allWays, len(byQUIC) == 0, d.o.Knocker == nil:
+		return false, d.Connect(ctx, id, a.addrs)
+	case a.ways == onlyTCP && len(byTCP) > 0:
+		return false, d.connectOnlyAt(ctx, id, byTCP)
+	}
+	answered, err = d.connectOrKnock(ctx, id, byTCP, byQUIC)
+	if err != nil && a.ways == knockAndBlind && d.connectBlindly(ctx, id, byQUIC, a.blinds) {
+		return answered, nil
+	}
+	return answered, err
+}
+
+// probeAndConnect is try for an address whose peer is not known.
+func (d *Dialer) probeAndConnect(ctx context.Context, a attempt) result {
+	began := time.Now()
+	id, at, err := d.FindPeer(ctx, a.Addr)
+	if self := id == d.o.Host.ID(); self || err != nil {
+		return result{of: a, self: self, err: err}
+	}
+	d.o.Gate.Pin(a.Text, id)
+	return result{of: a, id: id, err: d.ConnectAt(ctx, id, at, time.Since(began))}
+}
+
+// memberAt saves the probe of the first attempt if a member has this address in its record. Otherwise it returns "".
+func (d *Dialer) memberAt(t peeraddr.Target) peer.ID {
 	if t.Found == "" && (len(d.o.Host.Network().Peers()) > 0 || d.o.Book.Len() > pacedAbove) {
 		for id, r := range d.o.Book.All() {
 			if id != d.o.Host.ID() && d.o.Gate.IsMember(id) && !d.isConnected(id) && slices.ContainsFunc(r.Addrs, t.Addr.Equal) {
-				return id, t.Addr, nil
+				return id
 			}
 		}
 	}
-	return d.FindPeer(ctx, t.Addr)
+	return ""
 }
 
 // placeOf returns host:port of an address, or "".

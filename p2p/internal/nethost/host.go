@@ -163,7 +163,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	overTCP, err := tcp.transport(up, resources)
+	overTCP, err := tcp.transport(up, resources, sw.Peerstore())
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // The handshake of strangers, and its limits.
 const (
 	ProtoStranger     = "/syncagent/waits/1"
-	StrangerTimeout   = 10 * time.Second // for all of it
+	StrangerTimeout   = 10 * time.Second // for the member's part; the stranger has DialTimeout, for two more round trips
 	strangersInFlight = 16
 	strangersAtOnce   = 100
 	strangersEvery    = 20 * time.Millisecond // after that

@@ -1,0 +1,68 @@
+package dial
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
+)
+
+// Bootstrap addresses and announced ones usually name TCP only, and behind NAT the peer's record has no other way to that place. On a
+// path that drops large packets, the handshake of TCP hangs. QUIC then joins the dial, at the same port.
+
+const (
+	hangsAfter  = 10 * time.Second // a dial that nobody takes has failed by then, and one over a slow line has connected
+	hangsSooner = 2 * time.Second  // the same after a handshake with small packets,
+	hangsFactor = 4                // plus so many times what that has taken
+)
+
+// ConnectAt dials a peer at the address at which it has just answered a handshake, which took some time. That address may be a load
+// balancer.
+func (d *Dialer) ConnectAt(ctx context.Context, id peer.ID, at ma.Multiaddr, took time.Duration) error {
+	nethost.NoteAnswer(d.o.Host, id, at)
+	addrs := []ma.Multiaddr{at}
+	return d.orByQUIC(ctx, id, addrs, min(hangsSooner+hangsFactor*took, hangsAfter), func() error { return d.Connect(ctx, id, addrs) })
+}
+
+// orByQUIC calls dial. If that hangs for some time, it also dials QUIC wherever the addresses have only TCP.
+func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, after time.Duration, dial func() error) error {
+	more := missingQUIC(addrs)
+	if len(more) == 0 || d.o.TCP.Dial != nil { // a network in memory must not get a real socket
+		return dial()
+	}
+	hanging, returned := context.WithCancel(ctx)
+	var byQUIC sync.WaitGroup
+	byQUIC.Go(func() {
+		if pause.For(hanging, after) && !d.isConnected(id) {
+			_ = d.Connect(ctx, id, more) // the error of TCP says more
+		}
+	})
+	err := dial()
+	returned()
+	byQUIC.Wait()
+	if d.isConnected(id) {
+		return nil
+	}
+	return err
+}
+
+// missingQUIC returns an address for QUIC for each host that has only one for TCP.
+func missingQUIC(addrs []ma.Multiaddr) (more []ma.Multiaddr) {
+	byTCP, byQUIC := peeraddr.ByTransport(addrs)
+	for _, a := range byTCP {
+		if len(a) != 2 || slices.ContainsFunc(byQUIC, func(q ma.Multiaddr) bool { return q[:1].Equal(a[:1]) }) {
+			continue
+		}
+		if port, err := ma.NewMultiaddr("/udp/" + a[1].Value() + "/quic-v1"); err == nil {
+			more = append(more, slices.Concat(a[:1], port))
+		}
+	}
+	return more
+}
