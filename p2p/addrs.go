@@ -248,6 +248,9 @@ func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
 	if ax.noteRecord(s.id, signed) != nil {
 		return // without a valid one, it is reached as it was
 	}
+	for _, c := range ax.net.ConnsToPeer(s.id) {
+		ax.book.NoteConnection(s.id, c.RemoteMultiaddr())
+	}
 	if held, ok := ax.book.Get(s.id); ok && !bytes.Equal(held.Signed, signed) {
 		s.records.put(held.Signed, len(held.Signed))
 	}

@@ -50,6 +50,8 @@ type Record struct {
 	Signed []byte // as it is sent to others
 	Addrs  []ma.Multiaddr
 	Met    uint64 // higher for a peer that was connected more recently
+	// ReachedAt is the IP address that the peer had in a connection with this host; empty: there was none.
+	ReachedAt string
 	// FollowsHandovers is set if the record was signed by a release that can follow a handover of the admin keys.
 	FollowsHandovers bool
 
@@ -61,7 +63,8 @@ func (r Record) Time() time.Time { return time.Unix(0, int64(r.seq)) }
 
 // bookFile is the layout of the file. The records prove themselves. The peer that was connected most recently comes first.
 type bookFile struct {
-	Records [][]byte `json:"records"`
+	Records [][]byte          `json:"records"`
+	Reached map[string]string `json:"reached,omitempty"` // Record.ReachedAt, by peer ID
 }
 
 // Open reads the file, or keeps the book in memory if the name is empty. It always returns a usable Book: if the file is missing or
@@ -89,6 +92,10 @@ func Open(file string) (*Book, error) {
 		if id, _, err := b.add(r); err == nil { // a bad record does not spoil the others
 			b.Meet([]peer.ID{id})
 		}
+	}
+	for id, r := range b.peers {
+		r.ReachedAt = f.Reached[id.String()]
+		b.peers[id] = r
 	}
 	b.dirty = false
 	return b, nil
@@ -140,6 +147,7 @@ func (b *Book) Keep(id peer.ID, r Record) (isNew bool) {
 		return false
 	}
 	r.Met = old.Met
+	r.ReachedAt = old.ReachedAt
 	delete(b.held, string(old.Signed))
 	b.peers[id], b.held[string(r.Signed)] = r, id
 	b.dirty = true
@@ -274,7 +282,12 @@ func (b *Book) Save() error {
 		return nil
 	}
 	b.dirty = false
-	f := bookFile{Records: make([][]byte, 0, len(b.peers))}
+	f := bookFile{Records: make([][]byte, 0, len(b.peers)), Reached: map[string]string{}}
+	for id, r := range b.peers {
+		if r.ReachedAt != "" {
+			f.Reached[id.String()] = r.ReachedAt
+		}
+	}
 	for _, r := range slices.SortedFunc(maps.Values(b.peers), func(x, y Record) int { return cmp.Compare(y.Met, x.Met) }) {
 		f.Records = append(f.Records, r.Signed)
 	}

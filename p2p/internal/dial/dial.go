@@ -1,8 +1,8 @@
 // Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
 // full jitter. plan.go decides whom to dial and when, pace.go and lanes.go how fast, outage.go by which transports, and attempt.go makes
-// one attempt, with knock.go if the peer seems to be off.
+// one attempt, with knock.go if the peer seems to be off. unproven.go makes attempts rare that have never succeeded.
 //
-// The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
+// The goroutines are Run and one for each attempt. Run, Connect, ConnectAt, FindPeer and Resolve block on the network; nothing else does.
 //
 // In a large network a host prefers a random 64 members, and fills the places of those that do not answer with others, first the
 // ones that were connected last. It keeps trying the preferred ones. Retired hosts are not dialled here: admission.absentLoop of
@@ -178,10 +178,20 @@ func (d *Dialer) list(p *plan) {
 	for id, r := range d.o.Book.All() {
 		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {
 			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0,
-				younger: r.Time().After(own.Time())})
+				younger: r.Time().After(own.Time()), proof: proofOf(r)})
 		}
 	}
 	p.setMembers(members)
+}
+
+func proofOf(r addrbook.Record) proof {
+	switch {
+	case r.ReachedAt == "":
+		return neverMet
+	case r.Proven():
+		return proven
+	}
+	return metElsewhere
 }
 
 // rank orders members at random. The order is the same after a restart, so a host returns to its neighbours. It depends on the

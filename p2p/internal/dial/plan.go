@@ -73,6 +73,7 @@ type member struct {
 	addrs   []ma.Multiaddr
 	rank    [32]byte // the lowest are preferred
 	met     uint64   // the highest was connected most recently
+	proof   proof
 	needed  bool
 	younger bool // it has got its address later than this host
 }
@@ -83,7 +84,9 @@ type state struct {
 	backoff   time.Duration
 	last      time.Time // end of the last attempt
 	next      time.Time
-	notBefore time.Time // a host that has a connection does not dial this bootstrap address before then
+	notBefore time.Time      // a host that has a connection does not dial this bootstrap address before then
+	resting   time.Time      // when it was last left alone as unproven, which may last longer than forgetAfter
+	addrs     []ma.Multiaddr // of a member, during this outage
 	outage
 }
 
@@ -94,6 +97,7 @@ type attempt struct {
 	ways   ways
 	blinds int  // blind dials of this outage
 	quiet  bool // its failure is no news
+	rare   bool // see unproven.go
 	wasMet bool
 	urgent bool
 	needed bool
@@ -139,7 +143,9 @@ func (p *plan) size() int { return max(len(p.members), p.others) }
 
 // begin returns the attempts to begin now, and when to ask again at the latest. end has to follow for each attempt.
 func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
-	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
+	maps.DeleteFunc(p.states, func(_ string, st *state) bool {
+		return st.began.IsZero() && min(now.Sub(st.next), now.Sub(st.resting)) > forgetAfter
+	})
 	next = lookEvery
 	inLanes := p.usesLanes(len(connected))
 	paced := inLanes || p.isPaced(len(connected))
@@ -176,6 +182,9 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 		due[i].ways = a.state.choose(now)
 		if paced && p.slow && a.state.fails == 0 {
 			due[i].ways = onlyTCP
+		}
+		if a.rare && due[i].ways == knockAndBlind { // it would be most of the cost
+			due[i].ways = tcpAndKnock
 		}
 		due[i].blinds = a.state.blinds
 	}
@@ -218,12 +227,15 @@ func (p *plan) admit(queue []attempt, paced bool, connected int, now time.Time) 
 
 // wanted calls want for each peer that should be connected and is not, with its least time between two attempts.
 func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time, want func(a attempt, rest time.Duration)) {
+	bootstrapAnswers, bootstrapFails := false, false
 	for _, a := range groupByPeer(bootstrap) {
 		if connected[a.Peer()] {
+			bootstrapAnswers = true
 			p.endOutage(a.Text)
 			continue
 		}
 		a.state = p.state(a.Text, now)
+		bootstrapFails = bootstrapFails || a.state.fails > 0
 		if a.state.seemsOff(now) && !p.usesLanes(len(connected)) && p.isDialledAsMember(a) {
 			a.state.next = now // so that the outage is not forgotten
 			continue
@@ -237,6 +249,8 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			room--
 		}
 	}
+	cutOff := len(connected) == 0 || bootstrapFails && !bootstrapAnswers
+	unproven := p.countUnproven()
 	wantAll := func(members []member, fallback bool) {
 		place := 0 // among those that are not connected
 		for _, m := range members {
@@ -251,16 +265,26 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			if m.needed && st.last.IsZero() {
 				st.next = now
 			}
+			if m.proof != proven && !slices.EqualFunc(st.addrs, m.addrs, ma.Multiaddr.Equal) { // the new ones may work
+				st.outage = outage{}
+			}
+			st.addrs = m.addrs
+			rare := p.restsUnproven(m)
 			var rest time.Duration
 			switch {
+			case rare:
+				rest = unprovenRest(m, st, unproven, cutOff)
+				st.resting = now
 			case st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero(): // it may well answer
 				room--
 			case fallback:
 				rest = min(time.Duration(place)*fallbackStep, fallbackMax)
 			}
 			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, state: st,
-				quiet: fallback, wasMet: m.met > 0, urgent: place < maxUrgent, needed: m.needed}, rest)
-			place++
+				quiet: fallback, wasMet: m.met > 0, urgent: place < maxUrgent && !rare, needed: m.needed, rare: rare}, rest)
+			if !rare {
+				place++
+			}
 		}
 	}
 	wantAll(p.always, false)
@@ -270,7 +294,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 // isDialledAsMember reports whether the attempts at a member reach all addresses of a bootstrap peer anyway.
 func (p *plan) isDialledAsMember(bootstrap attempt) bool {
 	i := slices.IndexFunc(p.always, func(m member) bool { return m.id == bootstrap.ID })
-	if i < 0 {
+	if i < 0 || p.always[i].proof != proven {
 		return false
 	}
 	unknown := func(a ma.Multiaddr) bool { return !slices.ContainsFunc(p.always[i].addrs, a.Equal) }
