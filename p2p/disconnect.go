@@ -43,22 +43,36 @@ func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 		switch {
 		case olderBy > limits.Dead:
 			n.log.Debug("connection closed, a new one came", "peer", c.RemotePeer())
-			_ = old.Close()
+			closeReplaced(old, c)
 		case old != c && olderBy >= 0 && n.me.id < c.RemotePeer():
 			closeTwin(old, c)
 		}
 	}
 }
 
+// closeReplaced closes a dead connection. If the peer has subscribed on the new one already, gossipsub forgets that with its stream on the
+// dead one. A peer subscribes only once, so then the new connection has to go too, and the peer dials again.
+func closeReplaced(dead, c network.Conn) {
+	hadGossip := gossipStreams(dead) > 0
+	hasSubscribed := gossipStreams(c) > 0
+	_ = dead.Close()
+	if hadGossip && hasSubscribed {
+		_ = c.Close()
+	}
+}
+
+func gossipStreams(c network.Conn) int {
+	isOther := func(st network.Stream) bool { return !slices.Contains(pubsub.GossipSubDefaultProtocols, st.Protocol()) }
+	return len(slices.DeleteFunc(c.GetStreams(), isOther))
+}
+
 // closeTwin closes one of two connections to a peer, if the other has both streams of gossip. Gossipsub forgets the subscription of a
 // peer when either stream ends, and would never send it a message again.
 func closeTwin(a, b network.Conn) {
-	isOther := func(st network.Stream) bool { return !slices.Contains(pubsub.GossipSubDefaultProtocols, st.Protocol()) }
-	gossips := func(c network.Conn) bool { return len(slices.DeleteFunc(c.GetStreams(), isOther)) == 2 }
 	switch {
-	case gossips(a):
+	case gossipStreams(a) == 2:
 		_ = b.Close()
-	case gossips(b):
+	case gossipStreams(b) == 2:
 		_ = a.Close()
 	}
 }
@@ -136,6 +150,7 @@ func (n *Node) reconcile(ctx context.Context) {
 	n.mu.Lock()
 	for _, s := range n.sessions.all() {
 		if n.gate.role(s.id) != s.role {
+			n.relayed.noteDisconnected(s)
 			n.sessions.remove(s.id) // a second connection may come up while we close the first
 			if n.beginRemoval(s) {
 				removed = append(removed, s)

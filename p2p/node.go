@@ -139,6 +139,7 @@ type Node struct {
 	rush     *rush
 	sessions *sessionTable
 	routes   *routeTable
+	relayed  *relayedTable
 	waiting  *waitingHosts
 	book     *addrbook.Book
 	limits   *limits.Members
@@ -157,6 +158,7 @@ type Node struct {
 	policies    *policyExchange
 	onDemand    *onDemand
 	querier     *querier
+	rollCall    *rollCall
 	answerer    *answerer
 	syncer      *syncer
 	broadcaster *broadcaster
@@ -307,7 +309,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
-		n.founder.run, n.serveJoins,
+		n.founder.run, n.rollCall.run, n.serveJoins,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

@@ -40,7 +40,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	life, sessions, routes, waiting := &lifetime{}, newSessionTable(), newRouteTable(), newWaitingHosts()
 	n := &Node{
 		me: me, connections: o.Connections, replica: replica, alarm: o.Alarm, log: log, events: events,
-		life: life, sessions: sessions, routes: routes, waiting: waiting, book: book, stats: stats,
+		life: life, sessions: sessions, routes: routes, relayed: newRelayedTable(), waiting: waiting, book: book, stats: stats,
 		limits: limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
 		joins:  make(chan chan<- bool), rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
 	}
@@ -75,7 +75,7 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
 		replica: replica, rush: n.rush, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
-	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, gate: n.gate, meter: n.meter,
+	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, relayed: n.relayed, gate: n.gate, meter: n.meter,
 		addrs: n.addrs, stages: n.stages, replica: replica, events: events}
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
 		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
@@ -90,8 +90,10 @@ func assemble(o Options, me identity) (*Node, error) {
 		exchanging: make(limits.Semaphore, 1)}
 	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
 		replica: replica, until: map[record.PublicKey]time.Time{}}
-	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, open: open, dialFailure: n.dialer.Failure,
+	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
 		book: book, onDemand: n.onDemand, life: life, meter: n.meter, replica: replica}
+	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, rush: n.rush, querier: n.querier,
+		bootstrap: n.gate.Bootstrap, calls: map[record.PublicKey]*call{}}
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,

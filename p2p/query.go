@@ -43,6 +43,7 @@ type querier struct {
 	self        record.PublicKey
 	sessions    *sessionTable
 	routes      *routeTable
+	relayed     *relayedTable
 	book        *addrbook.Book
 	onDemand    *onDemand
 	open        opener

@@ -94,7 +94,7 @@ func (c countingReader) Read(b []byte) (int, error) {
 
 // acceptRelayed serves the requests of a member that come over another one.
 func (ss *streams) acceptRelayed(ctx context.Context, relay *session, f *codec.Conn, serve server) error {
-	secured, cancel := context.WithTimeout(ctx, limits.Hello)
+	secured, cancel := context.WithTimeout(ctx, limits.Frame) // the handshake crosses all lines three times
 	defer cancel()
 	c, err := ss.secure.SecureInbound(secured, f.Raw(), "")
 	if err != nil {
@@ -103,6 +103,9 @@ func (ss *streams) acceptRelayed(ctx context.Context, relay *session, f *codec.C
 	key, err := record.PublicKeyOf(c.RemotePeer())
 	if err != nil {
 		return err
+	}
+	if ss.gate.IsMember(c.RemotePeer()) {
+		ss.relayed.noteCall(key, relay)
 	}
 	s := newSession(key, member)
 	s.relayed = true

@@ -37,6 +37,19 @@ func (t *routeTable) seek(member record.PublicKey) {
 	t.sought[member] = true
 }
 
+func (t *routeTable) isSought(member record.PublicKey) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sought[member]
+}
+
+// outdate notes that a new search may find more: there is a new connection.
+func (t *routeTable) outdate() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.searched = time.Time{}
+}
+
 func (t *routeTable) goals() []record.PublicKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -3,9 +3,11 @@ package p2p
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,11 +19,12 @@ import (
 
 // Who can be a relay (query_relay.go) is asked when somebody wants to know, and costs nothing otherwise.
 const (
-	maxRelays   = 16              // between two members
-	searchers   = 16              // members that are asked at a time
-	maxSearches = 3               // for one question: a search that it joins may be just ending
-	scouts      = 3               // see scoutsFirst
-	searchWait  = time.Second     // for the answer of one
+	maxRelays   = 16          // between two members
+	searchers   = 16          // members that are asked at a time
+	maxSearches = 3           // for one question: a search that it joins may be just ending
+	scouts      = 3           // see scoutsFirst
+	searchWait  = time.Second // for the answer of one that is unlikely to be a relay, see waitFor
+	searchPoll  = 50 * time.Millisecond
 	searchAgain = 3 * time.Second // so long who was not found is away
 
 	// A search for holders of values has no caller that waits, and has to pass slow lines. If it fails it is repeated without end, so
@@ -47,13 +50,32 @@ func (q *querier) findRoute(ctx context.Context, member record.PublicKey) (*sess
 			return s, nil
 		}
 		if !outdated || searches == maxSearches || !q.life.hasBegun() || !q.replica.Rights().Member(member) {
+			if relay := q.relayed.relay(member); relay != nil { // that relay was late, or the member has called since
+				return newRoute(member, relay), nil
+			}
 			return nil, q.unreachableError(member)
 		}
 		q.routes.seek(member)
-		select {
-		case <-q.searches.DoChan("", func() (any, error) { q.searchSought(); return nil, nil }):
-		case <-ctx.Done():
+		if !q.awaitSearch(ctx, member) {
 			return nil, errNoAnswer
+		}
+	}
+}
+
+// awaitSearch waits until a search has ended or has found a member: it may go on for long for another one, which is off. It returns false
+// if ctx ends first.
+func (q *querier) awaitSearch(ctx context.Context, member record.PublicKey) bool {
+	ended := q.searches.DoChan("", func() (any, error) { q.searchSought(); return nil, nil })
+	for {
+		select {
+		case <-ended:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(searchPoll):
+			if s, _ := q.routes.lookUp(member); s != nil {
+				return true
+			}
 		}
 	}
 }
@@ -72,19 +94,17 @@ func (q *querier) searchSought() {
 // searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
 func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
 	sr := q.search(ctx, func() []record.PublicKey { return goals }, maxRelays, patientWait)
-	q.routes.add(sr.found)
 	return searchAgain + sr.rest
 }
 
 // Near picks the members that this host reaches directly or through one relay. It remembers the relays for later questions.
 func (n *Node) Near(ctx context.Context, members []record.PublicKey) []record.PublicKey {
 	found := n.querier.search(ctx, func() []record.PublicKey { return members }, 1, searchWait).found
-	n.routes.add(found)
 	return slices.DeleteFunc(slices.Clone(members), func(k record.PublicKey) bool { return found[k] == nil && !n.Connected(k) })
 }
 
 // search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
-// found the goals. Each member has so long to answer.
+// found the goals. Each member has at least so long to answer. It adds the ways that it finds to the routes.
 func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, mostRelays int, wait time.Duration) *search {
 	sr := &search{goals: goals, failed: q.routes.failures(), missing: map[record.PublicKey]bool{}, found: map[record.PublicKey]*session{}}
 	for _, k := range q.replica.Rights().Members() {
@@ -94,35 +114,56 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, m
 	}
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	ask := func(relay *session) {
+	ask := func(relay *session, wait time.Duration) {
 		if wanted := sr.wanted(); len(wanted) > 0 && ctx.Err() == nil {
-			sr.note(relay, q.askNear(ctx, relay, wanted, wait), len(wanted))
+			near, answered := q.askNear(ctx, relay, wanted, wait)
+			q.routes.add(sr.note(relay, near, len(wanted)))
+			if !answered && relay.over == nil && !relay.ended.Load() {
+				sr.late.Store(true)
+			}
 		}
 		if len(sr.wanted()) == 0 {
 			done()
 		}
 	}
 	for relays, hops := q.sessions.members(), 0; hops < mostRelays && len(relays) > 0; hops++ {
-		for _, group := range q.scoutsFirst(relays) {
+		for i, group := range q.scoutsFirst(relays) {
 			var all errgroup.Group
 			all.SetLimit(searchers)
 			for _, relay := range group {
-				all.Go(func() error { ask(relay); return nil })
+				all.Go(func() error { ask(relay, max(wait, q.waitFor(relay, i == 0))); return nil })
 			}
 			_ = all.Wait()
 		}
 		relays = sr.endRound()
+		q.routes.add(sr.found)
 	}
 	return sr
 }
 
+// waitFor returns how long a search waits for the answer of a member. A late answer must not pass for "nobody". But if all shops of a fleet
+// had that much time, it would take minutes to learn that one of them is off.
+func (q *querier) waitFor(s *session, isScout bool) time.Duration {
+	switch {
+	case s.over == nil:
+		return limits.Dead + s.delay()
+	case isScout && !q.relayed.mayLinger(s.key):
+		return limits.Frame
+	}
+	return searchWait
+}
+
 // scoutsFirst divides the members of one round into groups that are asked in turn. Each question through a relay costs a handshake. So if
-// there are many, those that have had their addresses longest go first: new hosts have connected to them.
+// there are many, known relays go first, and those that have had their addresses longest: new hosts have connected to them.
 func (q *querier) scoutsFirst(members []*session) [][]*session {
 	if len(members) <= searchers || members[0].over == nil {
 		return [][]*session{members}
 	}
+	relays, _ := q.relayed.relays()
 	since := func(s *session) time.Time {
+		if relays[s.key] {
+			return time.Time{}
+		}
 		if r, known := q.book.Get(s.id); known {
 			return r.Time()
 		}
@@ -136,6 +177,7 @@ func (q *querier) scoutsFirst(members []*session) [][]*session {
 type search struct {
 	goals  func() []record.PublicKey
 	failed map[record.PublicKey]record.PublicKey // see routeTable.failed
+	late   atomic.Bool                           // a connected member has not answered
 
 	mu      sync.Mutex
 	missing map[record.PublicKey]bool // members to which no good way is known
@@ -156,8 +198,9 @@ func (sr *search) wanted() []record.PublicKey {
 	return slices.Collect(maps.Keys(sr.missing))
 }
 
-// note takes the answer of a relay that was asked about so many members.
-func (sr *search) note(relay *session, near []record.PublicKey, asked int) {
+// note takes the answer of a relay that was asked about so many members. It returns the ways that this settles.
+func (sr *search) note(relay *session, near []record.PublicKey, asked int) (settled map[record.PublicKey]*session) {
+	settled = map[record.PublicKey]*session{}
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	sr.rest += restPerMember + time.Duration(asked)*restPerKey
@@ -168,12 +211,13 @@ func (sr *search) note(relay *session, near []record.PublicKey, asked int) {
 		if sr.found[k] == nil {
 			sr.round = append(sr.round, k)
 		}
-		sr.found[k] = newSession(k, member)
-		sr.found[k].over = relay
+		sr.found[k] = newRoute(k, relay)
 		if sr.failed[k] != relay.key { // else another relay may still replace it: this one may be fast, and lie
 			delete(sr.missing, k)
+			settled[k] = sr.found[k]
 		}
 	}
+	return settled
 }
 
 // endRound returns the members that the round has found.
@@ -186,17 +230,20 @@ func (sr *search) endRound() (next []*session) {
 	return next
 }
 
-// askNear returns those of the members that another one is connected to. An older agent, or one that is going away, knows nobody.
-func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) []record.PublicKey {
+// askNear returns those of the members that another one is connected to. An older agent knows nobody.
+func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) (near []record.PublicKey, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	began := time.Now()
 	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
-		return nil
+		late := ctx.Err() != nil || time.Since(began) >= limits.Hello
+		return nil, !late && !errors.As(err, new(deadRouteError))
 	}
-	near, err := codec.ParseKeys(answer)
+	near, err = codec.ParseKeys(answer)
 	q.meter.penalize(s, err)
-	return near
+	q.relayed.noteAnswer(s, of, near)
+	return near, true
 }
 
 func (q *querier) serveNear(f *codec.Conn, payload []byte) error {

@@ -31,6 +31,7 @@ type streams struct {
 	net     network.Network
 	secure  *noise.Transport // for streams through relays
 	routes  *routeTable
+	relayed *relayedTable
 	gate    *gater
 	meter   *meter
 	addrs   *addrExchange
@@ -72,7 +73,7 @@ type stream interface {
 // needed, with the error if the peer's answer was not read to its end: the peer is then told to stop, as otherwise it waits
 // until it may send on, and has no time for the next request. If the error is the peer's fault, done counts a violation.
 func (ss *streams) open(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
-	openCtx, cancel := context.WithTimeout(ctx, time.Duration(s.hops())*limits.Hello)
+	openCtx, cancel := context.WithTimeout(ctx, limits.Hello+time.Duration(s.hops()-1)*limits.Frame)
 	defer cancel()
 	s.expectSign()
 	var st stream

@@ -40,6 +40,11 @@ func (n *Node) tickLoop(ctx context.Context) {
 			n.reconcile(ctx)
 			n.listenAgain()
 			n.addrs.announce()
+			for k := range n.relayed.all() {
+				if n.sessions.hasMember(k) || !n.replica.Rights().Member(k) {
+					n.relayed.forget(k)
+				}
+			}
 			absent := n.admission.absentPeers()
 			n.addrs.tidy(func(id peer.ID) bool {
 				return n.gate.role(id) != stranger || n.Paused() || slices.Contains(absent, id)

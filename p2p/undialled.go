@@ -94,6 +94,13 @@ func (od *onDemand) endOfWait(k record.PublicKey) time.Time {
 	return od.until[k]
 }
 
+// isAwaited reports whether callers wait for a connection to a member.
+func (od *onDemand) isAwaited(k record.PublicKey) bool {
+	od.mu.Lock()
+	defer od.mu.Unlock()
+	return time.Since(od.until[k]) < demandPoll
+}
+
 // noteLost notes that the connection to a member has ended. It is likely to be off, so nobody waits for a new one.
 func (od *onDemand) noteLost(k record.PublicKey) {
 	od.mu.Lock()
@@ -135,21 +142,67 @@ func (od *onDemand) dialReaders(members []record.PublicKey, entries []record.Out
 	}
 }
 
-// DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for up to two seconds.
-func (n *Node) DialRest(ctx context.Context) {
+// unconnected returns the other members that are not connected, and have not said that they stop.
+func (od *onDemand) unconnected() []record.PublicKey {
+	rights := od.replica.Rights()
+	return slices.DeleteFunc(slices.Clone(rights.Members()), func(k record.PublicKey) bool {
+		return k == od.self || od.sessions.hasMember(k) || guestsOf(rights).Stopped(k)
+	})
+}
+
+func (od *onDemand) connectAll(ctx context.Context, members []record.PublicKey) {
 	var all sync.WaitGroup
-	for _, k := range n.onDemand.undialled() {
-		all.Go(func() { n.onDemand.connect(ctx, k) })
+	for _, k := range members {
+		all.Go(func() { od.connect(ctx, k) })
 	}
 	all.Wait()
 }
 
-// Undialled is DialRest, and returns those of these members that run: they are connected now, to this host or to one of its peers.
+// DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for up to two seconds.
+func (n *Node) DialRest(ctx context.Context) { n.onDemand.connectAll(ctx, n.onDemand.undialled()) }
+
+// Undialled returns the members that run although they were not connected: they are now, or relays lead to them. If a connected member
+// does not say in time who is behind it, it also returns all members that this host has never been connected to. It takes at most a third
+// of the time that ctx has left.
 func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
-	members := n.onDemand.undialled()
+	members := n.onDemand.unconnected()
 	if len(members) == 0 {
 		return nil
 	}
-	n.DialRest(ctx)
-	return n.Near(ctx, members)
+	if end, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/3)
+		defer cancel()
+	}
+	if leftOut := n.onDemand.undialled(); len(leftOut) > 0 {
+		n.onDemand.connectAll(ctx, n.Near(ctx, leftOut)) // nobody waits for a dial to one that is off
+	}
+	sr := n.querier.search(ctx, func() []record.PublicKey { return members }, maxRelays, searchWait)
+	runs := make([]bool, len(members))
+	var all sync.WaitGroup
+	for i, k := range members {
+		all.Go(func() { runs[i] = n.querier.mayRun(ctx, k, sr) })
+	}
+	all.Wait()
+	var running []record.PublicKey
+	for i, k := range members {
+		if runs[i] {
+			running = append(running, k)
+		}
+	}
+	return running
+}
+
+// mayRun judges a member after a search for it.
+func (q *querier) mayRun(ctx context.Context, member record.PublicKey, sr *search) bool {
+	route := sr.found[member]
+	switch {
+	case q.sessions.hasMember(member) || q.relayed.relay(member) != nil:
+		return true
+	case route != nil: // but it is no contact, so the relay's connection may be dead
+		_, answered := q.askNear(ctx, route, nil, searchWait/2+2*route.neighbour().delay())
+		return answered
+	}
+	r, _ := q.book.Get(member.PeerID())
+	return sr.late.Load() && r.ReachedAt == ""
 }
