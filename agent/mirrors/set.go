@@ -57,6 +57,7 @@ type Options struct {
 	Connected func() []p2p.PeerStatus
 	Near      func(ctx context.Context, members []record.PublicKey) []record.PublicKey
 
+	Relays  Relays  // for waves; nil: members are connected or off, and none is slow
 	Hearing Hearing // for templates; may be nil
 
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead

@@ -24,7 +24,7 @@ import (
 
 const (
 	defaultHold = 10 * time.Second
-	wavesAsked  = 3 * time.Second // how long hosts have to answer
+	wavesAsked  = 3 * time.Second // how long hosts on a LAN have to answer
 	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
 	wavesMargin = 5 * time.Second // for commands and questions, in each round
 	wavesPaths  = 256             // in one question to a host; see pagesOf
@@ -348,6 +348,7 @@ func pathVersions(change []mirror.Planned) []progress.PathVersion {
 func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mirror.Planned) decision {
 	if g.turn == nil {
 		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
+		g.relayed() // from now on, the network keeps track of them
 	}
 	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
 	var members, connected []wave.ID
@@ -386,6 +387,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
 	g.turn.Members(members)
+	g.seeRelayed(now)
 	var passed []mirror.Planned // by the host that has got furthest
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer {
 		answers := map[wave.ID]wave.Answer{}
@@ -398,6 +400,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 				passed = part
 			}
 		}
+		g.seeRelayed(now)
 		return answers
 	})
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
@@ -424,6 +427,16 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), isDeleted)
 	}
 	return d
+}
+
+// seeRelayed tells the turn about the members behind relays, during the look that began at a time.
+func (g *waveGate) seeRelayed(began time.Time) {
+	for member, c := range g.relayed() {
+		if c.Last.After(began) { // the turn's clock stands still during a look
+			c.Last = began
+		}
+		g.turn.SeeRelayed(g.place(member), c.Last, c.Reachable)
+	}
 }
 
 // begin tells the turn how a change relates to the one before it, or to the one before a restart.

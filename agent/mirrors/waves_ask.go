@@ -86,7 +86,7 @@ func withPage(newer, next wave.Answer) wave.Answer {
 
 // askPage asks one question. Last says that the host has no mirror with these waves, so further ones are needless.
 func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned) (answer reply, last bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+	ctx, cancel := g.forQuestion(ctx, host)
 	defer cancel()
 	question := g.question(page)
 	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.heldAside().holds) // that host may still have it aside

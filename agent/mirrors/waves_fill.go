@@ -172,7 +172,7 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 	if len(readable) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+	ctx, cancel := g.forQuestion(ctx, host)
 	defer cancel()
 	report, err := g.send(ctx, host, g.fillQuestion(readable))
 	if err != nil {

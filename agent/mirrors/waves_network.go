@@ -16,6 +16,12 @@ import (
 	"syncagent/sync/wave"
 )
 
+// Relays is what a p2p.Node knows about members behind relays and slow lines.
+type Relays interface {
+	Relayed() map[record.PublicKey]p2p.Contact
+	WithPatience(ctx context.Context, member record.PublicKey, usual time.Duration) (context.Context, context.CancelFunc)
+}
+
 // waveNetwork is the way of the waves to the other hosts. It is safe for concurrent use.
 type waveNetwork struct {
 	Options
@@ -67,6 +73,22 @@ func (n *waveNetwork) cannotAsk() string {
 	return ""
 }
 
+// relayed returns the members that this host has reached through relays only.
+func (n *waveNetwork) relayed() map[record.PublicKey]p2p.Contact {
+	if n.Relays == nil {
+		return nil
+	}
+	return n.Relays.Relayed()
+}
+
+// forQuestion returns the context of one question to a host.
+func (n *waveNetwork) forQuestion(ctx context.Context, host record.PublicKey) (context.Context, context.CancelFunc) {
+	if n.Relays == nil {
+		return context.WithTimeout(ctx, wavesAsked)
+	}
+	return n.Relays.WithPatience(ctx, host, wavesAsked)
+}
+
 // send sends a question. The report of an earlier release has no answer in it.
 func (n *waveNetwork) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.HostReport, error) {
 	q.Change = n.forOtherHosts(q.GetChange())
@@ -91,7 +113,7 @@ func (n *waveNetwork) tell(ctx context.Context, message func(p2p.PeerStatus) *ap
 	inParallel(len(peers), func(i int) {
 		q := message(peers[i])
 		if peers[i].Member && q != nil {
-			ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+			ctx, cancel := n.forQuestion(ctx, peers[i].Peer)
 			defer cancel()
 			_, _ = n.send(ctx, peers[i].Peer, q)
 		}
@@ -104,6 +126,19 @@ func (n *waveNetwork) tellConnected(ctx context.Context, within time.Duration, q
 	defer cancel()
 	n.tell(ctx, func(p p2p.PeerStatus) *apiv1.WaveQuestion {
 		if !p.Connected {
+			return nil
+		}
+		return proto.CloneOf(q)
+	})
+}
+
+// tellRelayed is tellConnected for the members behind relays.
+func (n *waveNetwork) tellRelayed(ctx context.Context, within time.Duration, q *apiv1.WaveQuestion) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	relayed := n.relayed()
+	n.tell(ctx, func(p p2p.PeerStatus) *apiv1.WaveQuestion {
+		if p.Connected || !relayed[p.Peer].Reachable {
 			return nil
 		}
 		return proto.CloneOf(q)

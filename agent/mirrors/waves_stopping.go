@@ -16,16 +16,17 @@ import (
 // An agent that is stopped on purpose therefore tells the members. They do not wait for it with changes that were written after that.
 
 const (
-	// sayStopsWait is how long that may delay the end of the agent.
+	// sayStopsWait is how long that may delay the end of the agent: once for connected members, and once for those behind relays.
 	sayStopsWait = 500 * time.Millisecond
 	// stoppingKept is how long it counts. Waves do not wait for a host that has been away for so long anyway.
 	stoppingKept = time.Minute
 )
 
-// sayStops tells the connected members that this host takes no more changes, if it has any mirror with waves.
+// sayStops tells the members that this host takes no more changes, if it has any mirror with waves.
 func (s *Set) sayStops(ctx context.Context) {
 	if slices.ContainsFunc(s.states(), func(one state) bool { return one.gate != nil }) {
 		s.waves.tellConnected(context.WithoutCancel(ctx), sayStopsWait, &apiv1.WaveQuestion{Stops: true}) // a member that misses it only waits for longer
+		s.waves.tellRelayed(context.WithoutCancel(ctx), sayStopsWait, &apiv1.WaveQuestion{Stops: true})
 	}
 }
 

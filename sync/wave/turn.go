@@ -47,6 +47,7 @@ type host struct {
 	member           bool      // see Members
 	connected        time.Time // the last time that it was
 	seen             time.Time // it was connected, answered, or was heard of
+	relayed          bool      // a relay leads to it at present
 	suspect          bool      // it stopped the change before a repair, and has not answered since: its connection may outlast it
 	notParticipating bool      // by its last answer about any change; it is likely to be the same with the next one
 	about
@@ -54,17 +55,19 @@ type host struct {
 
 // about is what is known of a host and the change that waits.
 type about struct {
-	asked   time.Time // zero: not yet
-	away    bool      // it could not be reached then
-	answer  Answer
-	first   time.Time // answer of that kind
-	at      time.Time // last answer; zero: none yet
-	told    bool      // another host waits for it, so it may have the change
-	lost    bool      // another host has taken its place; it is lost for as long as it is unable to try the change
-	exposed bool      // see Blocker.Exposed, of the change before
-	passive bool      // it left its turn unused
-	refusal Blocker   // it refused the change, and has not been healthy since
-	blamed  time.Time // when that became known here
+	asked      time.Time // zero: not yet
+	firstAsked time.Time // since it was last away
+	away       bool      // it could not be reached then
+	returned   bool      // a relay has led to it since
+	answer     Answer
+	first      time.Time // answer of that kind
+	at         time.Time // last answer; zero: none yet
+	told       bool      // another host waits for it, so it may have the change
+	lost       bool      // another host has taken its place; it is lost for as long as it is unable to try the change
+	exposed    bool      // see Blocker.Exposed, of the change before
+	passive    bool      // it left its turn unused
+	refusal    Blocker   // it refused the change, and has not been healthy since
+	blamed     time.Time // when that became known here
 }
 
 // NewTurn returns the Turn of the host self.
@@ -82,7 +85,7 @@ func (t *Turn) host(id ID) *host {
 // Members names the hosts that Look asks even if they are not connected.
 func (t *Turn) Members(ids []ID) {
 	for _, h := range t.hosts {
-		h.member = false
+		h.member, h.relayed = false, false
 	}
 	for _, id := range ids {
 		t.host(id).member = true
@@ -95,6 +98,22 @@ func (t *Turn) See(now time.Time, connected []ID) {
 	for _, id := range connected {
 		h := t.host(id)
 		h.seen, h.connected = now, now
+	}
+}
+
+// SeeRelayed is See for a host behind relays: it ran at the time last, and is reachable if a relay still leads to it. Call it after Members,
+// and at the end of ask: a relay may be lost, or a host may return, while others answer.
+func (t *Turn) SeeRelayed(id ID, last time.Time, reachable bool) {
+	h := t.hosts[id]
+	if h == nil || !h.member {
+		return
+	}
+	if last.After(h.seen) {
+		h.seen = last
+	}
+	h.relayed = reachable
+	if reachable && h.away {
+		h.away, h.returned = false, true
 	}
 }
 
@@ -176,8 +195,12 @@ func (t *Turn) begin(now time.Time, change string) {
 
 // note takes in what a host says of itself.
 func (t *Turn) note(now time.Time, h *host, a Answer) {
-	h.away = a.Kind == Away
+	h.returned = a.Kind == Away && h.relayed
+	h.away = a.Kind == Away && !h.relayed
 	if h.away {
+		h.firstAsked = time.Time{}
+	}
+	if a.Kind == Away {
 		return
 	}
 	if h.at.IsZero() || h.answer.Kind != a.Kind {
@@ -219,6 +242,8 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 		return s, h.told || h.seen.After(t.lately)
 	case !h.at.IsZero() && h.asked.Sub(h.at) > mute: // it is connected, but has stopped answering
 		s.kind, s.since = Away, now.Sub(h.at)
+	case h.at.IsZero() && h.relayed && !h.firstAsked.IsZero() && h.asked.Sub(h.firstAsked) >= mute: // its answers may only be late, so it has not left its turn unused
+		s.kind, s.since = Away, now.Sub(h.firstAsked)
 	case s.kind == Waits: // also if it has not answered yet
 		s.idle = h.passive && !h.answer.Queued || t.leavesItHere(h)
 	}

@@ -1,6 +1,7 @@
 package wave
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -76,6 +77,7 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, window []*ho
 			h.away = true
 		case connected && h.away && h.asked.Before(now), t.due(now, h, len(window), thorough):
 			h.asked, h.away = now, h.away && !connected
+			h.firstAsked = cmp.Or(h.firstAsked, now)
 			ids = append(ids, h.id)
 		}
 	}
@@ -100,7 +102,7 @@ func (t *Turn) due(now time.Time, h *host, among int, thorough bool) bool {
 	switch {
 	case age == 0:
 		return false
-	case h.asked.IsZero(), h.id == t.last.Who:
+	case h.asked.IsZero(), h.returned, h.id == t.last.Who:
 		return true
 	case !thorough && h.away:
 		return age >= askAway
