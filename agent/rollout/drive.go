@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -23,7 +22,8 @@ const (
 	askEvery    = time.Second
 	reportEvery = 5 * time.Second // what a step waits for
 	answerWait  = 3 * time.Second
-	readyWait   = 5 * time.Second // for hosts that have not got the values yet, or recover from something else
+	hostsWait   = 40 * time.Second // for the agent, which knows how long each host may take
+	readyWait   = 5 * time.Second  // for hosts that have not got the values yet, or recover from something else
 )
 
 // Steps takes the steps of a rollout.
@@ -245,11 +245,9 @@ func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits stri
 
 // hosts returns the hosts that may read a prefix, and whether all that answer have all of it and are well.
 func (d *Steps) hosts(ctx context.Context, prefix string) (hosts []Host, ready bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWait+readyWait) // the agent itself waits for the hosts
+	ctx, cancel := context.WithTimeout(ctx, hostsWait)
 	defer cancel()
-	r, err := d.Client.KV.Rollout(ctx, connect.NewRequest(&apiv1.RolloutRequest{
-		Path: prefix, Timeout: durationpb.New(answerWait),
-	}))
+	r, err := d.Client.KV.Rollout(ctx, connect.NewRequest(&apiv1.RolloutRequest{Path: prefix}))
 	if err != nil {
 		return nil, false, client.ErrorOf(err)
 	}

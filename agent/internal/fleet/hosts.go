@@ -27,7 +27,11 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 		return nil, err
 	}
 	c, p := access.CallerOf(ctx), q.own.Store.Policy()
-	hosts := SeenBy(q.AskHosts(ctx, timeout), func(prefix string) bool {
+	ask := q.askHostsPatiently
+	if r.Msg.GetTimeout() != nil {
+		ask = q.AskHosts
+	}
+	hosts := SeenBy(ask(ctx, timeout), func(prefix string) bool {
 		return c.Control || p != nil && c.MayRead(p, prefix)
 	})
 	if line, ok := q.own.Peers.(Echoer); ok && r.Msg.GetEcho() {
@@ -93,6 +97,11 @@ func (q *Querier) Waiting(ctx context.Context, _ *connect.Request[apiv1.WaitingR
 func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.Host {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	return q.askHostsPatiently(ctx, timeout)
+}
+
+// askHostsPatiently is AskHosts with more time for members on slow lines and behind relays.
+func (q *Querier) askHostsPatiently(ctx context.Context, usual time.Duration) []*apiv1.Host {
 	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
 	own.State = stateOfHost(own)
 	hosts := []*apiv1.Host{own}
@@ -110,6 +119,8 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 			continue
 		}
 		all.Go(func() {
+			ctx, cancel := q.withPatience(ctx, key, usual)
+			defer cancel()
 			answer, err := q.own.Peers.Report(ctx, key)
 			describe(h, answer, err, peer.GetEqual(), own.Report.GetBlocks())
 			if h.Report == nil && !peer.GetConnected() && !errors.Is(err, p2p.ErrSlowRelayed) {

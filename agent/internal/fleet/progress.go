@@ -246,10 +246,20 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	out.Version = newest.String()
 	ctx, cancel := q.values.UntilStop(ctx)
 	defer cancel()
-	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
-	defer cancelTimeout()
+	if r.Msg.GetTimeout() != nil { // it holds for slow members, too
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	hosts := q.withoutStopped(q.readersOf(placed))
-	q.follow(ctx, hosts, progress.StageNone, func() bool { return false })
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() {
+			ctx, cancel := q.withPatience(ctx, h.key, timeout)
+			defer cancel()
+			h.last, h.err = q.ask(ctx, h, progress.StageNone)
+		})
+	}
+	all.Wait()
 	q.askWhyWaiting(ctx, hosts)
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))

@@ -176,13 +176,13 @@ func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []p
 	}
 	own := q.own.reportFor(q.own.Self)
 	doubts := make([]doubt, len(hosts))
-	forReport, cancelReport := context.WithTimeout(ctx, splayAsked)
-	defer cancelReport()
-	ctx, cancel := context.WithTimeout(ctx, defaultWait)
-	defer cancel()
 	var all sync.WaitGroup
 	for i, h := range hosts {
 		all.Go(func() {
+			forReport, cancelReport := q.withPatience(ctx, h.key, splayAsked)
+			defer cancelReport()
+			ctx, cancel := q.withPatience(ctx, h.key, defaultWait)
+			defer cancel()
 			doubts[i] = q.doubtOf(forReport, h.key, own, stage)
 			h.placed = q.lackedBy(ctx, h.key, placed, doubts[i], stage)
 		})

@@ -28,7 +28,8 @@ const (
 	defaultWait = 10 * time.Second
 	maxWait     = 10 * time.Minute
 	membersPoll = 20 * time.Millisecond
-	lastAnswer  = time.Second // for lastLook, after the timeout
+	freeSearch  = 2 * time.Second // for the members that are not connected; a longer search counts towards the timeout
+	lastAnswer  = time.Second     // for lastLook, after the timeout
 )
 
 // Wait answers when a write has arrived elsewhere, or after a time.
@@ -67,6 +68,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	var undialled []record.PublicKey
 	if r.Msg.GetConnected() {
 		undialled = q.undialled(ctx)
+		spent = max(spent, time.Since(began)-freeSearch)
 		hosts = q.connected(hosts, undialled...)
 	}
 	if r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 {
@@ -267,7 +269,7 @@ type Crowd interface {
 	Undialled(context.Context) []record.PublicKey
 }
 
-// undialled returns the members that a wait for connected hosts covers although this host has not dialled them.
+// undialled returns the members that a wait for connected hosts covers although this host was not connected to them.
 func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
 	if crowd, ok := q.own.Peers.(Crowd); ok {
 		return crowd.Undialled(ctx)
@@ -436,7 +438,7 @@ const splayAsked = 2 * time.Second
 // splay returns the longest time that a command waits on purpose on one of the hosts.
 func (q *Querier) splay(ctx context.Context, hosts []*hostProgress) time.Duration {
 	longest := int64(0)
-	for _, h := range q.AskHosts(ctx, splayAsked) { // one that is away, or older, has no report
+	for _, h := range q.askHostsPatiently(ctx, splayAsked) { // one that is away, or older, has no report
 		if slices.ContainsFunc(hosts, func(p *hostProgress) bool { return p.key.String() == h.GetPeerId() }) {
 			longest = max(longest, h.GetReport().GetSplayMs())
 		}

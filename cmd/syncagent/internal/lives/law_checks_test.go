@@ -368,7 +368,7 @@ func reconnects(tr *trial, _ result) error {
 	switch {
 	case tr.cutOff:
 		want = 0
-	case tr.awaits:
+	case tr.awaits, tr.network.IsShop(tr.subject.place):
 		want = 1
 	}
 	tr.until(func() string {

@@ -22,9 +22,10 @@ type situation struct {
 	knowsAll  bool   // it has all rights, values and history
 	awaits    bool   // it has the blocks of the second writes below sec, and no host that it reaches has the values
 	cutOff    bool
-	compacted bool // the first values have left the history, and their author has compacted
-	late      bool // it joins after they have left the history
-	isNew     bool // it has an invitation and a first policy, and has not finished its first sync
+	roundTrip time.Duration // if set, the subject and the depot are shops with such lines, and web is their hub
+	compacted bool          // the first values have left the history, and their author has compacted
+	late      bool          // it joins after they have left the history
+	isNew     bool          // it has an invitation and a first policy, and has not finished its first sync
 }
 
 // rejoins reports whether the subject starts with an empty store right before each row.
@@ -36,6 +37,7 @@ var situations = []situation{
 	{name: "may read a part", reads: "pub"},
 	{name: "awaits values", reads: "all", awaits: true},
 	{name: "is cut off", reads: "all", knowsAll: true, cutOff: true},
+	{name: "is behind a relay", reads: "all", knowsAll: true, roundTrip: 40 * time.Millisecond},
 	{name: "has compacted", reads: "all", compacted: true},
 	{name: "joined late", reads: "all", late: true},
 	{name: "has just joined", reads: "all", isNew: true},
@@ -102,7 +104,7 @@ func (f *fleet) mayRead(h *host, path string) bool {
 func newFleet(t *testing.T, s situation, withSystemd bool) *fleet {
 	dir, err := os.MkdirTemp("", "law") // the name of a test is too long for a socket
 	must(t, err)
-	f := &fleet{situation: s, t: t, dir: dir, network: wire.New(3, time.Millisecond, 1)}
+	f := &fleet{situation: s, t: t, dir: dir, network: wire.New(3, max(time.Millisecond, s.roundTrip/2), 1)}
 	t.Cleanup(func() {
 		f.stopAll()
 		f.network.Close()
@@ -290,6 +292,13 @@ func (f *fleet) arrange() {
 		if f.subject.status().Digest == blocks {
 			f.t.Fatal("the compaction has changed no block")
 		}
+	case f.roundTrip > 0:
+		f.stopAll()
+		f.network.SetStar(f.web.place)
+		for _, h := range f.hosts {
+			h.start()
+		}
+		f.agree(f.hosts...)
 	case f.late:
 		f.subject = f.admit("subject")
 	case f.isNew:
@@ -358,8 +367,11 @@ func (f *fleet) agree(hosts ...*host) {
 	f.until(func() string {
 		first := hosts[0].status()
 		for _, h := range hosts {
-			s := h.status()
-			if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 || len(h.connected()) < len(hosts)-1 {
+			s, peers := h.status(), len(hosts)-1
+			if f.network.IsShop(h.place) {
+				peers = 1
+			}
+			if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 || len(h.connected()) < peers {
 				return fmt.Sprintf("%s, connected to %v, has not caught up: %+v, want %+v", h.name, h.connected(), s, first)
 			}
 		}
