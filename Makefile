@@ -122,8 +122,8 @@ bench: ## measure and write the figures of docs/performance.md and the README, i
 bench-all: bench ## that, and the figures for developers beside their goals; over an hour
 	$(GO) run ./test/bench -repeat 5
 
-crowd: ## HOSTS (10) real agents from one file, and what each costs (root); SCENES=write,cut and POLICY=open or narrow select a part
-	$(GO) test ./test/crowd -count=1 -timeout 0 -v -hosts=$(HOSTS) -scenes='$(SCENES)' -policy='$(POLICY)' $(TESTFLAGS)
+crowd: ## HOSTS (10) real agents from one file, and what each costs (root); SCENES=write,cut and POLICY=open or narrow select a part, LAYOUT=star puts all but two behind NAT
+	$(GO) test ./test/crowd -count=1 -timeout 0 -v -hosts=$(HOSTS) -scenes='$(SCENES)' -policy='$(POLICY)' -layout='$(LAYOUT)' $(TESTFLAGS)
 
 build: ## bin/syncagent, static, and the licences of what it links
 	@[ -e bin/syncagent ] || echo 'building bin/syncagent; with a cold cache this takes a minute or two' >&2

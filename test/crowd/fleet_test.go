@@ -40,7 +40,7 @@ const ownMirror = `  - {prefix: "/hosts/{self}", dir: own}
 // smallFleet is how many agents cannot starve the test. With a lower priority, other work on the machine would starve them.
 const smallFleet = 10
 
-// fleet is the hosts of one run. Between scenes, all run and reach each other.
+// fleet is the hosts of one run. Between scenes, all run and no line is cut.
 type fleet struct {
 	t        *testing.T
 	net      network
@@ -72,7 +72,11 @@ func newFleet(t *testing.T, policy string) *fleet {
 		f.hosts = append(f.hosts, h)
 	}
 	f.writer = f.hosts[*size/2-1]
-	f.writer.Must("init", "--fleet", shared, "--peer", f.net.address(0), "--peer", f.net.address(1), "--peer", f.net.address(2))
+	command := []string{"init", "--fleet", shared}
+	for _, address := range f.net.bootstrap() {
+		command = append(command, "--peer", address)
+	}
+	f.writer.Must(command...)
 	config := read(t, filepath.Join(shared, "syncagent.yaml")) + settings
 	if f.narrow {
 		config += ownMirror

@@ -1,8 +1,9 @@
 // Package crowd takes a large fleet of real agents through a row of scenes. All start from the same file, each in its own network
-// namespace. It needs root, iproute2 and util-linux.
+// namespace. It needs root, iproute2 and util-linux, and for the star nftables.
 //
 //	make crowd HOSTS=100
 //	make crowd HOSTS=50 POLICY=narrow SCENES=write,cut
+//	make crowd HOSTS=52 LAYOUT=star
 //
 // A scene fails if a host ends up with the wrong files or answers. It also prints its time and what it cost the average host, but never
 // judges these figures. The hosts share the cores of one machine, so compare the costs of two sizes rather than their times.
@@ -29,6 +30,7 @@ const (
 var (
 	size     = flag.Int("hosts", 0, "how many agents; 0: the test is left out")
 	policy   = flag.String("policy", "", "open or narrow; empty: a fleet with each, one after the other")
+	layout   = flag.String("layout", "", "mesh, or star for two hubs and shops behind NAT; empty: mesh")
 	only     = flag.String("scenes", "", "the scenes that follow the join, by commas; empty: all")
 	window   = flag.Duration("window", 30*time.Second, "how long the costs of a lasting state are counted")
 	patience = flag.Duration("patience", 5*time.Minute, "the limit of each wait")
@@ -55,6 +57,9 @@ func TestCrowd(t *testing.T) {
 	}
 	if *size < minHosts || *size > maxHosts {
 		t.Fatalf("%d hosts: want %d to %d", *size, minHosts, maxHosts)
+	}
+	if !slices.Contains([]string{"", "mesh", "star"}, *layout) {
+		t.Fatalf("layout %q: want mesh or star", *layout)
 	}
 	chosen := chooseScenes(t)
 	policies := []string{"open", "narrow"}

@@ -41,6 +41,9 @@ func newNetwork(t *testing.T, hosts int) network {
 		n.plug(name, "eth0", n.address(i), gateway)
 		n.ip(name, "link set lo up", "route add default via "+gateway)
 	}
+	if isStar() {
+		n.makeStar()
+	}
 	return n
 }
 

@@ -41,7 +41,13 @@ func (f *fleet) join() {
 	f.observe("join: afterwards")
 }
 
-func (f *fleet) rest() { f.observe("rest") }
+func (f *fleet) rest() {
+	if isStar() {
+		f.restInStar()
+		return
+	}
+	f.observe("rest")
+}
 
 func (f *fleet) write() {
 	f.measure("write: 2 KB to a file on every host", 10, func() { f.deliver("plain") })
@@ -52,14 +58,18 @@ func (f *fleet) wait() {
 	f.measure("wait: put --wait connected", 1, func() { f.putAndWait("plain", "connected") })
 	f.measure("wait: put --wait all --for triggered", 3, func() { f.putAndWait("plain", "all") })
 	f.measure("wait: hosts", 2, f.hostsAreListed)
-	f.measure("wait: peers on the last host", 1, f.peersAreConnected)
+	f.measure("wait: peers", 1, f.peersAreConnected)
 }
 
 var listedAway = regexp.MustCompile(`\saway\s`)
 
 func (f *fleet) peersAreConnected() {
+	asked := f.hosts[len(f.hosts)-1]
+	if isStar() { // only a hub is connected to all
+		asked = f.hosts[0]
+	}
 	process.Eventually(f.t, func() error {
-		if away := len(listedAway.FindAllString(f.hosts[len(f.hosts)-1].Must("peers"), -1)); away > 0 {
+		if away := len(listedAway.FindAllString(asked.Must("peers"), -1)); away > 0 {
 			return fmt.Errorf("peers lists %d hosts as away", away)
 		}
 		return nil
