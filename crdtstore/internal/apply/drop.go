@@ -119,6 +119,9 @@ func (t *Turn) dropSlot(s *view.Slot) error {
 	if u := t.loop.unready.Get(s.Version.Write); u != nil {
 		t.dropUnready(u)
 	}
+	if record.IsSighting(s.Tags) {
+		t.loop.sightings = nil
+	}
 	if t.withheld(s) && t.counted(key) {
 		t.loop.counters.Withheld--
 	}

@@ -11,7 +11,6 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
@@ -32,21 +31,12 @@ const (
 func (l *Loop) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
 	v := l.DB.View()
 	defer v.Close()
-	seen, err := l.sightings(v)
-	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.Sleep().For}), err
+	seen, err := l.storedSightings(v)
+	return l.compile(in, texts, seen), err
 }
 
-func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
-	if l.foreseen != nil {
-		return l.foreseen, nil
-	}
-	err = schema.ScanSlots(v, record.SightingRange(), nil, false, func(_ []byte, sl *view.Slot) (bool, error) {
-		if one, ok := sl.Sighting(l.Network); ok {
-			seen = append(seen, one)
-		}
-		return true, nil
-	})
-	return seen, err
+func (l *Loop) compile(in *acl.Signed, texts []*acl.Signed, seen []record.Sighting) *acl.Policy {
+	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.Sleep().For})
 }
 
 // judgeInvited puts a policy with the present hosts in force, if they changed.
@@ -57,10 +47,11 @@ func (t *Turn) judgeInvited() error {
 	if len(t.policy.File().Invitations()) == 0 {
 		return nil
 	}
-	p, err := l.Judge(l.policies.InForce(), l.policies.Texts())
+	seen, err := t.knownSightings()
 	if err != nil {
 		return err
 	}
+	p := l.compile(l.policies.InForce(), l.policies.Texts(), seen)
 	if p.Judge() == t.policy.Judge() {
 		l.enforce(p) // it knows later heartbeats
 		return nil
@@ -169,7 +160,11 @@ type unjudged struct {
 // noteSighting has a new sighting judged, at once unless there are many hosts.
 func (t *Turn) noteSighting(w *record.Write, slot record.Slot) {
 	l, u := t.loop, &t.loop.unjudged
-	if seen, ok := record.SightingOf(l.Network, w.Author, w.HLC, slot); ok && seen.By != seen.Host {
+	seen, ok := record.SightingOf(l.Network, w.Author, w.HLC, slot)
+	if ok && l.sightings != nil {
+		l.sightings.add(seen)
+	}
+	if ok && seen.By != seen.Host {
 		if u.admitted == nil {
 			u.admitted = make(map[record.PublicKey]bool)
 		}
@@ -255,7 +250,7 @@ func (t *Turn) admissionToShow(g acl.Guest) (*record.Write, error) {
 // signAdmission signs the admission of this host with its invitation.
 func (t *Turn) signAdmission() (*record.Write, error) {
 	l := t.loop
-	seen, err := l.sightings(t.view)
+	seen, err := l.storedSightings(t.view)
 	if err != nil {
 		return nil, err
 	}

@@ -166,6 +166,7 @@ type memory struct {
 	policies      policies.Set
 	policyAlarms  policies.Alarms   // as last raised
 	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
+	sightings     *sightings        // nil: they have to be read
 	foreseen      []record.Sighting // while Filling: all that will come
 	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet
 	firstBlockAt  int64             // agent time at which it was made, Unix milliseconds

@@ -78,7 +78,7 @@ func (t *Turn) rejudge() error {
 func (t *Turn) lookOn(from record.Tag) (paths []*passed, next *record.Tag, err error) {
 	var p *passed
 	slots, differing := 0, 0
-	err = schema.ScanSlots(t.view, nil, schema.Key('s', from[:]), false, func(_ []byte, s *view.Slot) (bool, error) {
+	err = t.scanValues(from, func(s *view.Slot) (bool, error) {
 		if path := s.PathKey(); p == nil || path != p.key {
 			if slots >= turnSlots || differing >= turnPaths {
 				next = &path
@@ -105,6 +105,36 @@ func (t *Turn) lookOn(from record.Tag) (paths []*passed, next *record.Tag, err e
 		return true, err
 	})
 	return paths, next, err
+}
+
+// scanValues calls fn for the slots from a path on, but skips most sightings of a host that has many. No policy changes their rows, and a
+// first sync begins a pass whenever old heartbeats prolong the life of a host.
+func (t *Turn) scanValues(from record.Tag, fn func(*view.Slot) (more bool, err error)) (err error) {
+	const beforeSeek = 4 // rows of a host; most that came and went have no more
+	for start := schema.Key('s', from[:]); start != nil && err == nil; {
+		var path record.Tag
+		var next []byte
+		rows := 0
+		err = schema.ScanSlots(t.view, nil, start, false, func(_ []byte, s *view.Slot) (bool, error) {
+			if s.PathKey() != path {
+				path, rows = s.PathKey(), 0
+			}
+			rows++
+			if rows > beforeSeek && t.isSighting(s) {
+				next = schema.Key('s', path[:], bytes.Repeat([]byte{0xff}, record.VersionSize+1))
+				return false, nil
+			}
+			return fn(s)
+		})
+		start = next
+	}
+	return err
+}
+
+// isSighting reports whether a slot is a valid sighting. No path has the key of such a slot.
+func (t *Turn) isSighting(s *view.Slot) bool {
+	_, valid := s.Sighting(t.loop.Network)
+	return valid
 }
 
 // judgesAnew reports whether the policy in force may judge a slot differently than its row says.
