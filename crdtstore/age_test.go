@@ -166,3 +166,130 @@ func TestAge_PutWithoutTheRightToReadLoadsNoHistory(t *testing.T) {
 		t.Errorf("a put reads %d rows", read)
 	}
 }
+
+func TestAge_ExpiredRenewalsLeaveNoRows(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rights      string
+		segmentFrom int
+	}{"in rows": {"rw", 1 << 20}, "in segments": {"rw", 1}, "the writer may not read": {"write", 1 << 20}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newTestNet(t, 1)
+			policy := n.policy(hosts, "* peer", "a / "+c.rights, "b / read")
+			start := func(name string) *node {
+				o, kv := n.options(name), newMemKV()
+				o.kv, o.chunks, o.sizes.SegmentFrom = kv, kv.chunks, c.segmentFrom
+				nd := n.run(name, o)
+				nd.apply(policy)
+				return nd
+			}
+			a, b := start("a"), start("b")
+			for i := range 100 {
+				a.write(Op{Path: "/backend", Value: fmt.Appendf(nil, "token %d.", i), Expires: a.AgentTime().Add(time.Minute)})
+				b.pull(a)
+				n.clock.advance(20 * time.Second)
+			}
+			a.caughtUpNow()
+			if !a.CompactToLeave(t.Context()) || a.CompactToLeave(t.Context()) {
+				t.Error("the first leave has to compact, and the second must not")
+			}
+			b.elapse(2 * time.Hour)
+			const kept = 1 + view.KeepNewest + 1
+			if held := b.heldVersions("/backend"); held != kept {
+				t.Errorf("the reader holds %d versions", held)
+			}
+			b.pull(a)
+			b.compact()
+			if rows := b.rowsOfKind('s'); rows > kept+2 {
+				t.Errorf("the reader has %d slots", rows)
+			}
+			b.chunksMaintained()
+			if b.disk.has([]byte("token 0.")) || b.disk.has([]byte("token 1.")) {
+				t.Error("the beginning of the run has kept its value")
+			}
+		})
+	}
+}
+
+func TestAge_JoinReadsRowsInProportionToTheHeartbeats(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	const fleet = 4
+	join := func(age time.Duration) int {
+		n := newTestNet(t, 1)
+		a := n.start("a", nil)
+		a.apply(n.inviting(fleet))
+		var chains [][]record.Parcel
+		for i := range fleet {
+			name := fmt.Sprint("web", i)
+			h := n.agedHost(name, age)
+			chains = append(chains, h.Publish(h.Invited(testKey("invitation"), name, a.AgentTime().Add(-age), a.AgentTime()), 10))
+		}
+		read := a.rowsRead(func() {
+			for height := range chains[0] { // the order of a sync
+				for _, blocks := range chains {
+					a.takeAll(blocks[height : height+1])
+					a.elapse(0)
+				}
+			}
+		})
+		a.judgeAdmissions()
+		if p := a.Policy(); len(p.Guests()) != fleet || len(p.Absent()) != 0 {
+			t.Errorf("after %s: %+v", age, p.Guests())
+		}
+		return read
+	}
+	if quarter, year := join(91*day), join(364*day); year > 6*quarter {
+		t.Errorf("%d rows are read after three months, and %d after a year", quarter, year)
+	}
+}
+
+// Deleted values leave the history after a week, and their deletes are forgotten after 90 days.
+func TestAge_OldDeletesCostTheirRowsOnce(t *testing.T) {
+	t.Parallel()
+	const paths = 600
+	a := newTestNet(t, 1).startWithHistory("a", 0)
+	for _, deleted := range []bool{false, true} {
+		ops := make([]Op, paths)
+		for i := range ops {
+			ops[i] = Op{Path: fmt.Sprint("/v/", i), Delete: deleted}
+		}
+		if _, err := a.Write(t.Context(), ops); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct {
+		after time.Duration
+		slots int
+	}{{6 * day, 2 * paths}, {2 * day, paths}, {deletesKept, 0}} {
+		crossing := a.rowsRead(func() {
+			a.elapse(step.after)
+			a.caughtUpNow()
+			a.compact()
+		})
+		resting := a.rowsRead(func() { a.elapse(time.Hour) })
+		if slots := a.rowsOfKind('s'); crossing > 40*paths || resting > paths/10 || slots != step.slots {
+			t.Errorf("after %s: %d rows are read, %d in the next hour, and %d slots are left", step.after, crossing, resting, slots)
+		}
+	}
+}
+
+// Hosts that were upgraded on different days take different versions for the first of a run.
+func TestAge_ReaderFollowsTheWritersFirstRenewal(t *testing.T) {
+	t.Parallel()
+	s := aged.Series{Path: "/backend", Value: "1", Every: time.Hour, TTL: 3 * time.Hour}
+	_, a, writer := agedReader(t, s)
+	now := a.AgentTime()
+	a.compact()
+	all := writer.Puts(s, now.Add(-week), now)
+	needed := slices.Concat(all[24:25], all[len(all)-1-view.KeepNewest:])
+	a.takeAll(writer.Compact(now, needed))
+	a.compact()
+	if rows := a.rowsOfKind('s'); rows != len(needed) {
+		t.Errorf("%d slots are left, and the writer repeats %d", rows, len(needed))
+	}
+	if got := a.then(now.Add(-day))[s.Path]; got != "absent" {
+		t.Errorf("an expired renewal is %s", got)
+	}
+}

@@ -78,7 +78,8 @@ type Item struct {
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool
-	// Renewed is for the same callers: when the value was last renewed, if Version is that of its first write. The store never sets it.
+	// Renewed is for the same callers: when the value was last renewed, if Version is that of its first write. The store sets it
+	// only in Snapshot.Changed.
 	Renewed time.Time
 }
 

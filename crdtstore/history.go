@@ -35,6 +35,16 @@ func (s *Store) Compact(ctx context.Context) (dropped int64, err error) {
 	return s.compactor.Compact(ctx, true)
 }
 
+// CompactToLeave replaces the own chains of a host that is about to go, unless that frees next to nothing, and reports whether it did.
+// It ends with ctx, and logs a failure.
+func (s *Store) CompactToLeave(ctx context.Context) (replaced bool) {
+	replaced, err := s.compactor.ReplaceLast(ctx)
+	if err != nil {
+		s.log.Warn("history not compacted before leaving; other hosts keep all writes of this one", "error", err)
+	}
+	return replaced
+}
+
 // CompactProgress says how far a measurement or a compaction is.
 type CompactProgress = compact.Progress
 

@@ -81,7 +81,8 @@ func (n *Snapshot) mayHaveHadValue(path record.Tag, first record.Version) (bool,
 }
 
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if
-// that is known to be nothing, or has expired since; Size -1 if its history is gone. Rights are those of now.
+// that is known to be nothing, or has expired since; Size -1 if its history is gone. Rights are those of now. A Deleted item has
+// Renewed set if the path has a value with a TTL now that somebody renews: a restore must leave that alone.
 func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) error {
 	newer := func(_ string, shown schema.Shown) bool { return shown.Version.HLC.Milli() > since.UnixMilli() }
 	moment := n.compactedSince(since)
@@ -97,6 +98,10 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 		then, err := n.pastItem(l.path, l.then, true)
 		if err != nil || then.Deleted && now.Deleted || sameContent(&then, &now) {
 			return nil, err
+		}
+		lives := !now.Expires.IsZero() && (l.renewed || then.Expires.After(since))
+		if then.Deleted && lives {
+			then.Renewed = now.Version.HLC.Time()
 		}
 		return &then, nil
 	}, fn)
@@ -130,6 +135,9 @@ func (n *Snapshot) findAt(l *listed, moment past) error {
 		}
 		l.then = s
 		break
+	}
+	if inRun, err := n.findRuns(l, slots, moment); err != nil || inRun {
+		return err
 	}
 	l.gone, err = n.mayLack(moment, l.then, slots[:first])
 	return err

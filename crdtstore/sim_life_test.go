@@ -92,6 +92,8 @@ func (l *life) event() {
 	hosts := l.hosts()
 	n := hosts[l.rand.IntN(len(hosts))]
 	switch x := l.rand.IntN(100); {
+	case x < 4:
+		l.renew(n)
 	case x < 42:
 		l.write(n, []int{1, 1, 1, 2, 4}[l.rand.IntN(5)])
 	case x < 66:
@@ -123,6 +125,11 @@ func (l *life) write(n *simNode, most int) {
 			ops = append(ops, l.op(l.model.paths[k]))
 		}
 	}
+	l.tell(n, ops)
+}
+
+// tell makes a write, and enters it in the ledger.
+func (l *life) tell(n *simNode, ops []Op) {
 	n.put(ops)
 	if len(n.writes) != 1 {
 		l.failf("%s does not take a write", n.name)

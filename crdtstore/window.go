@@ -28,6 +28,8 @@ type listed struct {
 	found bool
 	read  bool
 	item  *Item // nil: nothing
+
+	renewed bool // for Changed: slot has a TTL, and so has the version before it, of the same author
 }
 
 func (l *listed) place() (p view.Place) {

@@ -751,7 +751,7 @@ type Entry struct {
 	// True only in a list of named paths with a check: a newer version is known, and has not arrived at this agent yet.
 	Outdated bool `protobuf:"varint,16,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// Only for requests with the header Syncagent-Files or Syncagent-Renewals: when the value was last renewed. The version is then the
-	// first one that this agent saw with this value and mode. Absent: it has not seen a renewal.
+	// first one that this agent saw with this value and mode. Absent: it has not seen a renewal. See also ListRequest.changed_since.
 	Renewed       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2661,6 +2661,7 @@ type ListRequest struct {
 	Deleted bool `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// Instead, what has changed since this time, in Unix milliseconds, as it was then: deleted where nothing was shown, dropped
 	// where this agent no longer holds the content. What has expired since then counts as deleted. Without an index.
+	// A deleted entry has renewed set if its path now has a value with a TTL that somebody renews.
 	ChangedSince int64 `protobuf:"varint,6,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"`
 	// Only paths and versions, which costs a tenth of the rest. Without the others.
 	Names bool `protobuf:"varint,7,opt,name=names,proto3" json:"names,omitempty"`

@@ -49,8 +49,12 @@ func EntryOf(i *crdtstore.Item, p *acl.Policy) *apiv1.Entry {
 
 // Entry is EntryOf for one of many items.
 func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
+	var renewed *timestamppb.Timestamp
+	if !i.Renewed.IsZero() {
+		renewed = timestamppb.New(i.Renewed)
+	}
 	if i.Version.IsZero() { // what removed a path may have no version and no author
-		return &apiv1.Entry{Path: i.Path, Deleted: i.Deleted}
+		return &apiv1.Entry{Path: i.Path, Deleted: i.Deleted, Renewed: renewed}
 	}
 	author := l.of(i.Author)
 	e := &apiv1.Entry{
@@ -63,6 +67,7 @@ func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
 		Deleted: i.Deleted,
 		Value:   i.Value,
 		Repeats: i.Repeats,
+		Renewed: renewed,
 	}
 	if i.Chunks != nil {
 		e.Large, e.LargeId = true, largeID(i)
@@ -73,9 +78,6 @@ func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
 	}
 	if !i.Expires.IsZero() {
 		e.Expires = timestamppb.New(i.Expires)
-	}
-	if !i.Renewed.IsZero() {
-		e.Renewed = timestamppb.New(i.Renewed)
 	}
 	return e
 }

@@ -20,6 +20,8 @@ type pathState struct {
 	judged bool           // it was judged in this turn
 	result view.Verdict
 	path   string // empty as long as no entry of it was seen
+
+	reviewed bool // this turn is its review (timers.go), so it is whole
 }
 
 // extent decides how many of the highest slots of a path a turn reads: its window. If the path shows none of them, or a

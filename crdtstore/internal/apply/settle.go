@@ -214,6 +214,9 @@ func (t *Turn) finishPath(p *pathState) error {
 			return err
 		}
 	}
+	if err := t.thinRuns(p); err != nil {
+		return err
+	}
 	if err := t.dropAbandoned(p); err != nil {
 		return err
 	}

@@ -16,7 +16,8 @@ import (
 // A mark is the word of one agent, which judged by its own clock, policy and settings. This file decides what this agent keeps of a
 // write that no chain repeats:
 //
-//   - A slot whose entry is held for the history stays.
+//   - A slot whose entry is held for the history stays. A stub stays only above such a slot: this agent may take another version
+//     for the first of a run than its author does, and would keep that block for as long as the run lasts.
 //   - The highest slot of a path stays as long as there is a lower one, which would be shown or fetched in its place.
 //   - A value that is still shown is an orphan. Normally it was deleted while this agent was away, and the delete is forgotten. It
 //     is reported, and goes after a week. It stays for good if a change of the policy explains why it is not repeated.
@@ -58,6 +59,8 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 	switch {
 	case err != nil:
 		return false, err
+	case !at.highest && s.State == view.Stub:
+		return t.holdsBelow(s)
 	case !at.highest:
 		return s.Has(), nil
 	case !s.Has():
@@ -82,6 +85,16 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 	}
 	t.loop.sweeping.shown = true
 	return true, nil
+}
+
+// holdsBelow reports whether the entry of a lower slot of the same path is here.
+func (t *Turn) holdsBelow(s *view.Slot) (holds bool, err error) {
+	key := s.PathKey()
+	err = schema.ScanSlots(t.view, key[:], schema.SlotKey(key, s.Version), true, func(k []byte, other *view.Slot) (bool, error) {
+		holds = other.Version != s.Version && other.Has() && !t.rows.Changes(k)
+		return !holds, nil
+	})
+	return holds, err
 }
 
 // void ends an orphan and all lower versions of its path, as the forgotten delete would have. Their blocks may have to stay.

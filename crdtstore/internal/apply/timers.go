@@ -90,6 +90,9 @@ func (t *Turn) takeTimers() error {
 			return false, err
 		}
 		if review == ms {
+			if err := t.Review(key); err != nil {
+				return false, err
+			}
 			slots += len(p.slots)
 			delete(reviews, key)
 		} else if !p.whole && reviews[key] == 0 {

@@ -29,6 +29,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 )
@@ -38,6 +39,8 @@ const (
 	measureEvery = 24 * time.Hour
 	// historyKept is how many bytes of writes that no longer count all members together may keep.
 	historyKept = 32 << 20
+	// leftBehind is how many bytes of such writes are not worth a compaction when an agent leaves.
+	leftBehind = 4 << 10
 	// chainsKept is how many own chains there may be: each run of an agent begins one.
 	chainsKept = 8
 	// paceOf is the share of its time that the apply loop spends on history at most: one part in so many.
@@ -66,7 +69,7 @@ type Compactor struct {
 	doubt   func() string           // compares the clocks, and says why this agent's is in doubt
 	last    atomic.Pointer[History] // of the own chains
 
-	compacting  sync.Mutex          // guards the next two
+	compacting  chan struct{}       // has a token while one runs, which guards the next two
 	swept       map[chain.ID]uint64 // the last replaced block of chains of which no such block is here
 	unreclaimed int64               // bytes of blocks that were dropped since space was last given back
 
@@ -79,7 +82,7 @@ func New(loop *apply.Loop, doubt func() string) (*Compactor, error) {
 	if doubt == nil {
 		doubt = func() string { return "" }
 	}
-	c := &Compactor{WindowWrites: windowWrites, loop: loop, doubt: doubt, swept: make(map[chain.ID]uint64)}
+	c := &Compactor{WindowWrites: windowWrites, loop: loop, doubt: doubt, compacting: make(chan struct{}, 1), swept: make(map[chain.ID]uint64)}
 	v := loop.DB.View()
 	defer v.Close()
 	return c, c.peers.load(v)
@@ -95,21 +98,65 @@ func (c *Compactor) Last() History {
 
 // Measure looks through the own chains, until ctx ends.
 func (c *Compactor) Measure(ctx context.Context) (History, error) {
-	c.compacting.Lock()
-	defer c.compacting.Unlock()
-	defer c.begin(Progress{})
+	if err := c.lock(ctx); err != nil {
+		return History{}, err
+	}
+	defer c.unlock()
+	if err := c.dropRenewals(ctx, c.paced(ctx), anySlot); err != nil {
+		return History{}, err
+	}
 	return c.measure(ctx)
+}
+
+// lock waits until no other measurement or compaction runs.
+func (c *Compactor) lock(ctx context.Context) error {
+	select {
+	case c.compacting <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *Compactor) unlock() {
+	c.begin(Progress{})
+	<-c.compacting
+}
+
+// ReplaceLast replaces the own chains of an agent that will not compact again, and reports whether it did. Its time is short, so it
+// makes no pauses and leaves the sweep to others.
+func (c *Compactor) ReplaceLast(ctx context.Context) (bool, error) {
+	if err := c.lock(ctx); err != nil {
+		return false, err
+	}
+	defer c.unlock()
+	do := func(fn func(*apply.Turn) error) error { return c.loop.RunTask(ctx, fn) }
+	if err := c.dropRenewals(ctx, do, func(s *view.Slot) bool { return s.Own }); err != nil {
+		return false, err
+	}
+	h, err := c.measure(ctx)
+	if err != nil || h.Bytes-h.Needed < max(leftBehind, h.Needed/10) {
+		return false, err
+	}
+	err = c.Renew(ctx, do)
+	return err == nil, err
 }
 
 // Compact replaces the own chains if that frees enough or, with now set, anything. Then it drops all that is replaced, and returns
 // the bytes of blocks that went. If only the own chains must stay, the error wraps ErrStays.
 func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err error) {
-	c.compacting.Lock()
-	defer c.compacting.Unlock()
-	defer c.begin(Progress{})
+	if err := c.lock(ctx); err != nil {
+		return 0, err
+	}
+	defer c.unlock()
 	do := c.paced(ctx)
 	if err := do(c.peers.store); err != nil {
 		return 0, err
+	}
+	if now {
+		if err := c.dropRenewals(ctx, do, anySlot); err != nil {
+			return 0, err
+		}
 	}
 	var stays error
 	if now || c.measureAgain() {

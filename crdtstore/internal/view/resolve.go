@@ -63,6 +63,8 @@ type Verdict struct {
 	Shown *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
 	Wants []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
 	Drops []*Slot // entries that need not be kept
+	// History has the superseded entries that are kept, highest first.
+	History []*Slot
 	// Withdrawn has the newest value that is held and may no longer be read here, and later ones that are not due. It may be the last copy.
 	Withdrawn []*Slot
 	Changes   []int64 // agent times in milliseconds at which something falls due or expires
@@ -78,7 +80,6 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	}
 	var above *Slot // nearest allowed and due slot above the present one
 	authors := make(map[record.PublicKey]bool)
-	older := 0        // kept superseded versions
 	replaced := false // an allowed and due slot above is held
 	for _, s := range slots {
 		reads := r.Reads(s)
@@ -114,7 +115,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		case out.Shown == nil && !reads:
 			// Kept only for others (own) or as a tombstone, or not to be read here.
 			if s.Has() && above != nil {
-				out.retire(s, above, r, authors, &older)
+				out.retire(s, above, r, authors)
 			}
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
@@ -133,7 +134,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 				out.Wants = append(out.Wants, s)
 			}
 		case s.Has():
-			out.retire(s, above, r, authors, &older)
+			out.retire(s, above, r, authors)
 		}
 		authors[s.Author] = true
 		above = s
@@ -156,15 +157,19 @@ func (out *Verdict) Expires(s *Slot, now int64) {
 //   - It is one of the newest ten of the path.
 //   - It is the newest of its author, so a stolen key cannot push out the last good version.
 //
-// An entry whose chunks have not all come is not kept.
-func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKey]bool, older *int) {
+// An entry whose chunks have not all come is not kept. A stub stands for the renewals that were dropped above it (runs.go), so its
+// history counts from the next version that is kept.
+func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKey]bool) {
 	until := max(above.Version.HLC.Milli(), s.Hidden) + r.History.Milliseconds()
+	if n := len(out.History); n > 0 && s.State == Stub && above.Author == s.Author && !above.Has() {
+		until = max(until, out.History[n-1].Version.HLC.Milli()+r.History.Milliseconds())
+	}
 	last := LastOfPeriod(s.Version, above.Version)
-	if until <= r.Now || !r.Holds(s) || !last && *older >= KeepNewest && authors[s.Author] {
+	if until <= r.Now || !r.Holds(s) || !last && len(out.History) >= KeepNewest && authors[s.Author] {
 		out.Drops = append(out.Drops, s)
 		return
 	}
-	*older++
+	out.History = append(out.History, s)
 	out.Release = append(out.Release, until)
 	if s.Partial && !s.Over(r.Now) && r.Reads(s) {
 		out.Wants = append(out.Wants, s)

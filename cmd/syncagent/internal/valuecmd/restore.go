@@ -38,7 +38,8 @@ restore PREFIX --at TIME brings everything at and below PREFIX back to its state
 that were deleted or changed since then come back. Paths that were added since then are deleted,
 after a question; in a script, pass -y. TIME is an age such as 10m or 2d, a time of today such
 as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second. A path
-whose history is gone stays as it is, and the exit code is 8.
+whose history is gone stays as it is, and the exit code is 8. A value with a TTL that is being
+renewed, such as a live backend, is not deleted.
 
 restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
 "syncagent ls --deleted" lists it. Other paths do not change.
@@ -150,6 +151,9 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 		unless = "nothing has changed; without --dry-run: "
 	}
 	env.Note("%s%d paths restored, %d deleted%s", unless, r.restored, r.deleted, when)
+	if r.renewed > 0 {
+		env.Note("%d values with a TTL stay, because they are being renewed", r.renewed)
+	}
 	if r.restored+r.deleted > 0 && !o.dryRun {
 		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)))
 	}
@@ -169,6 +173,7 @@ type restorer struct {
 	env                     *cli.Env
 	bar                     *cli.Progress
 	restored, deleted, lost int
+	renewed                 int  // values that stay, see isRenewed
 	forgotten               bool // the list may lack paths that were deleted long ago
 }
 
@@ -214,6 +219,9 @@ func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time
 	})
 }
 
+// isRenewed reports whether a changed path has a value that somebody renews, such as a live backend, and no earlier one to restore.
+func isRenewed(e *apiv1.Entry) bool { return e.GetDeleted() && e.GetRenewed() != nil }
+
 // confirmDeletes asks before a restore that would delete what is newer. It returns how many paths have changed.
 func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) (changed int, err error) {
 	newer := 0
@@ -221,7 +229,7 @@ func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Ti
 	err = r.list(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: changedSince(at)}, func(e *apiv1.Entry) error {
 		changed++
 		bar.Step()
-		if e.GetDeleted() {
+		if e.GetDeleted() && !isRenewed(e) {
 			newer++
 		}
 		return nil
@@ -277,6 +285,9 @@ func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
 		r.lost++
 		r.bar.Clear()
 		fmt.Fprintf(r.env.Stderr, "syncagent: %s stays as it is\n", path)
+		return nil
+	case isRenewed(e):
+		r.renewed++
 		return nil
 	case e.GetDeleted():
 		r.deleted++

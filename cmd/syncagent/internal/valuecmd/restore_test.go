@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -44,5 +45,23 @@ func TestRestoreDeletedTakesOneList(t *testing.T) {
 		if code != cli.ExitOK || stdout.String() != "restore /d/a\n" || agent.histories.Load() != histories {
 			t.Errorf("older %t: exit code %d after %d requests for history: %s%s", older, code, agent.histories.Load(), &stdout, &stderr)
 		}
+	}
+}
+
+// oneRenewed is an agent on which /d/backend is being renewed. It takes no writes.
+type oneRenewed struct {
+	apiv1connect.UnimplementedKVHandler
+}
+
+func (oneRenewed) List(_ context.Context, _ *connect.Request[apiv1.ListRequest], stream *connect.ServerStream[apiv1.ListResponse]) error {
+	return stream.Send(&apiv1.ListResponse{Entries: []*apiv1.Entry{{Path: "/d/backend", Deleted: true, Renewed: timestamppb.Now()}}})
+}
+
+func TestRestoreLeavesARenewedValueWithoutAQuestion(t *testing.T) {
+	_, handler := apiv1connect.NewKVHandler(oneRenewed{})
+	var out strings.Builder
+	code := run(t.Context(), []string{"--socket", clitest.Serve(t, handler), "restore", "/d", "--at", "10m"}, strings.NewReader(""), &out, &out)
+	if code != cli.ExitOK {
+		t.Errorf("exit code %d: %s", code, &out)
 	}
 }

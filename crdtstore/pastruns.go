@@ -1,0 +1,66 @@
+package crdtstore
+
+import (
+	"errors"
+	"slices"
+
+	"syncagent/crdtstore/internal/view"
+)
+
+// The history has only the ends of a run of renewals (view.Thin). This file says what that means for a past moment.
+
+// findRuns notes whether a path of a list shows a renewal. It reports whether l.then lies inside a run whose versions have expired,
+// and then moves it to one that is held, or to nil: the gaps there hide nothing that could be restored.
+func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun bool, err error) {
+	shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return l.slot != nil && s.Version == l.slot.Version })
+	if shown < 0 {
+		return false, nil
+	}
+	rules := n.rules()
+	before := view.HeldBelow(slots, shown, rules)
+	then := slices.Index(slots, l.then)
+	if before == nil && (then < 0 || view.HeldAbove(slots, then, rules) == nil) {
+		return false, nil
+	}
+	if err := n.describe(l.slot); err != nil {
+		return false, err
+	}
+	if l.slot.Visible(n.now) && !l.slot.HasTTL() {
+		return false, nil // a restore would delete this value, so it must not guess
+	}
+	if err := n.describe(before); err != nil {
+		return false, err
+	}
+	l.renewed = l.slot.HasTTL() && before.HasTTL()
+	if then < 0 {
+		return false, nil
+	}
+	below, above := l.then, view.HeldAbove(slots, then, rules)
+	if !below.Has() {
+		below = view.HeldBelow(slots, then, rules)
+	}
+	if err := errors.Join(n.describe(below), n.describe(above)); err != nil {
+		return false, err
+	}
+	// The first version of the run may be gone, too. Within the history, a value without a TTL would still be held.
+	expired := n.now-moment.at < view.Horizon.Milliseconds()
+	if below != nil {
+		expired = below.Over(n.now)
+	}
+	inRun = expired && above.HasTTL() && (below != nil || above.Over(n.now))
+	if inRun {
+		l.then = below
+	}
+	return inRun, nil
+}
+
+// describe notes what the entry of a slot says, unless it is damaged. The slot may be nil.
+func (n *Snapshot) describe(s *view.Slot) error {
+	if s == nil {
+		return nil
+	}
+	if err := s.Load(n.read); !errors.Is(err, ErrCorrupt) {
+		return err
+	}
+	return nil
+}
