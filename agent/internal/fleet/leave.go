@@ -33,12 +33,13 @@ const (
 
 var errOlderMembers = errors.New("other hosts have all writes of this one, but those that it reaches run an earlier release, which frees no place")
 
-// Leaver is the part of a crdtstore.Store that frees the place of an invited host.
+// Leaver is the part of a crdtstore.Store that frees the place of an invited host, and the room that its chains take.
 type Leaver interface {
 	Leave(ctx context.Context) error
+	CompactToLeave(ctx context.Context) (replaced bool)
 }
 
-// Leave hands over all values of this host and its policy, and then frees its place.
+// Leave hands over all values of this host and its policy, and then frees its place. It compacts in the time that is left.
 func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveRequest]) (*connect.Response[apiv1.LeaveResponse], error) {
 	timeout, err := timeoutOf(r.Msg.GetTimeout(), defaultLeave)
 	if err != nil {
@@ -54,6 +55,7 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	}
 	ctx, cancel := q.values.UntilStop(ctx)
 	defer cancel()
+	end := time.Now().Add(timeout)
 	o.Departure.begin()
 	out, err := o.leave(ctx, timeout, r.Msg.GetDrop())
 	switch {
@@ -65,6 +67,7 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	if err != nil {
 		return nil, err
 	}
+	o.compactUntil(ctx, end)
 	return connect.NewResponse(out), nil
 }
 

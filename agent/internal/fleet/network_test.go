@@ -50,7 +50,8 @@ func newNetwork(t *testing.T) *network {
 
 type leaver struct{}
 
-func (leaver) Leave(context.Context) error { return nil }
+func (leaver) Leave(context.Context) error         { return nil }
+func (leaver) CompactToLeave(context.Context) bool { return false }
 
 func (n *network) keys(names ...string) (keys []record.PublicKey) {
 	for _, name := range names {

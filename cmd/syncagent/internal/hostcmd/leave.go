@@ -33,6 +33,9 @@ write here first, and the agent afterwards.
 The exit code is 7 if no other host may read a value, or if the hosts that may are away, behind or
 leaving too. --drop accepts that these values go with this host.
 
+In the time that is left, the host compacts its writes, which no other host can do for it. That
+does not change the exit code.
+
 After a successful leave, other hosts do not count the copies of this one until its agent restarts.
 
 Every stop of the agent hands over its last writes, but waits only three seconds. The host stays a
