@@ -37,6 +37,10 @@ var goals = []goal{
 	{"memory 100000", 45, ""},
 	{"start 100000", 1, ""},
 	{"sync memory 1000000", 400, ""},
+	{"day eight memory", 100, ""},
+	{"day eight processor", 1.5, "day one processor"},
+	{"day eight disk", 100, ""},
+	{"year sync", 10, ""},
 }
 
 // verdicts returns a line for each goal whose figures were measured.

@@ -1,17 +1,12 @@
 package main
 
 import (
-	"context"
 	"crypto/ed25519"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/keys"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/test/process"
@@ -33,17 +28,11 @@ func pastHosts(_ string, _ sizes, r results) error {
 	addPastHosts(old, invitation, hosts)
 	old.Start()
 
-	file := filepath.Join(old.Dir, "invitation")
-	check(os.WriteFile(file, []byte(invitation), 0o600))
-	fresh.Must("join", "@"+file, "--dir", fresh.Dir, "--name", fresh.Name, "--listen", fresh.Listen[0])
-	fresh.Start()
-	check(process.Await(patience, time.Second, func() error { return process.Equal(old, fresh) }))
+	joining := firstSync(fresh, old, invitation)
 	if got := fresh.Status().GetEntries(); got != int64(hosts) {
 		return fmt.Errorf("the new host shows %d of %d values", got, hosts)
 	}
-	joining, err := costsOf(fresh)
-	check(err)
-	r["past sync"] = joining.processor.Seconds()
+	r["past sync"] = joining.Seconds()
 
 	began := time.Now()
 	resting, err := processorFor(old, func() error { settle(); return nil })
@@ -59,26 +48,13 @@ func pastHosts(_ string, _ sizes, r results) error {
 func addPastHosts(h *process.Host, invitationText string, hosts int) {
 	token, _, invitation, err := acl.ParseInvitation(invitationText)
 	check(err)
-	key, err := keys.Load(filepath.Join(h.Dir, "identity.key"))
-	check(err)
-	store, err := crdtstore.Open(crdtstore.Options{Dir: h.Data(), Network: token.Network, Key: key, Admins: token.Admins})
-	check(err)
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error)
-	go func() { ended <- store.Run(ctx) }()
-	defer func() { stop(); check(<-ended); check(store.Close()) }()
-
 	const day = 24 * time.Hour
 	var parcels []record.Parcel
 	for i := range hosts {
 		came := time.Now().Add(-730*day + 690*day/time.Duration(hosts)*time.Duration(i))
 		parcels = append(parcels, pastHost(token.Network, invitation, i, came.UnixMilli())...)
 	}
-	for some := range slices.Chunk(parcels, 1500) {
-		r, err := store.Ingest(ctx, record.KeyOf(key), some)
-		check(err)
-		check(r.Invalid)
-	}
+	withStore(h, token, nil, func(_ *crdtstore.Store, ingest func([]record.Parcel)) { ingest(parcels) })
 }
 
 // pastHost returns the blocks of one host, which came at a time in Unix milliseconds.

@@ -27,7 +27,9 @@ const (
 )
 
 // pageStages are the work of `make bench`. Slower measurements are figures of `make bench-all`.
-func pageStages() []stage { return slices.Concat(reloadStages(), sizingStages(), costStages()) }
+func pageStages() []stage {
+	return slices.Concat(reloadStages(), sizingStages(), costStages(), ageStages())
+}
 
 // jobsOf returns the jobs of all stages.
 func jobsOf(stages []stage) (jobs []job) {

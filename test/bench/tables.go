@@ -86,6 +86,13 @@ func (r results) tables(n sizes) string {
 	row(commas(scaled(pastHostCount))+" past hosts", memory("past"), rest("past"), "processor time of a new host's first sync", r.show("s", "past sync"))
 	row(commas(scaled(readerCount))+" remote readers", memory("readers"), rest("readers"), "all have a change of 2 KB", ms("readers change"))
 	row("", "", "", "processor time for that change", ms("readers processor"))
+
+	table("What age costs", "one reader", "figure")
+	row(commas(scaled(agedBackends))+" backends that renew every 20 s, day eight: peak memory without mapped files", r.show("MB", "day eight memory"))
+	row("the same: processor time of its store in an hour", r.show("s", "day eight processor"))
+	row("the same on day one", r.show("s", "day one processor"))
+	row("day eight: disk, once the writers have compacted", r.show("MB", "day eight disk"))
+	row("first sync, "+commas(scaled(agedFleet))+" hosts after a year: processor time", r.show("s", "year sync"))
 	return out.String()
 }
 
