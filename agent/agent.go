@@ -129,7 +129,6 @@ func (a *Agent) Alarms() *Alarms { return (*Alarms)(a.alarms) }
 func (a *Agent) Run(ctx context.Context) error { return released(a.run(ctx)) }
 
 func (a *Agent) run(ctx context.Context) error {
-	host.LimitMemory()
 	host.BridgeLibraries(a.log.Handler())
 	c := a.currentConfig()
 	r := &running{agent: a, config: c, metrics: newMetrics(a.options.Version), caughtUp: mirrors.NewCatchUp()}
@@ -404,7 +403,6 @@ func (r *running) serveFront(ctx context.Context) error {
 	}
 	disk := r.disk()
 	group.Go(func() error { return repeat(ctx, time.Second, disk.Look) })
-	group.Go(func() error { return host.TidyMemory(ctx) })
 	group.Go(func() error { return host.Watchdog(ctx, disk.Hangs) })
 	for _, warning := range config.Warnings(r.config.File) {
 		a.log.Warn("a setting has no effect", "warning", warning.String())

@@ -125,6 +125,9 @@ func TestGRPCReflection(t *testing.T) {
 	if files, err := stream.FileByFilename("agent/api/v1/syncagent.proto"); err != nil || len(files) != 4 {
 		t.Errorf("%d files with imports, %v", len(files), err)
 	}
+	if files, err := stream.FileByFilename("agent/api/health/v1/health.proto"); err != nil || len(files) != 1 {
+		t.Errorf("%d files of the health service, %v", len(files), err)
+	}
 	for _, name := range names {
 		files, err := stream.FileContainingSymbol(name)
 		if err != nil || len(files) == 0 {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	healthv1 "syncagent/agent/api/health/v1"
 	reflectionv1 "syncagent/agent/api/reflection/v1"
 )
 
@@ -48,15 +49,15 @@ func (s reflection) respond(r *reflectionv1.ServerReflectionRequest) *reflection
 		return out
 	case *reflectionv1.ServerReflectionRequest_FileByFilename:
 		var file protoreflect.FileDescriptor
-		file, err = protoregistry.GlobalFiles.FindFileByPath(q.FileByFilename)
+		file, err = fileByPath(q.FileByFilename)
 		if err == nil {
 			files, err = withImports(file)
 		}
 	case *reflectionv1.ServerReflectionRequest_FileContainingSymbol:
-		var symbol protoreflect.Descriptor
-		symbol, err = protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(q.FileContainingSymbol))
+		var file protoreflect.FileDescriptor
+		file, err = fileBySymbol(protoreflect.FullName(q.FileContainingSymbol))
 		if err == nil {
-			files, err = withImports(symbol.ParentFile())
+			files, err = withImports(file)
 		}
 	}
 	if err != nil {
@@ -69,6 +70,31 @@ func (s reflection) respond(r *reflectionv1.ServerReflectionRequest) *reflection
 		FileDescriptorResponse: &reflectionv1.FileDescriptorResponse{FileDescriptorProto: files},
 	}
 	return out
+}
+
+// healthFile is not in the global registry, where a program that embeds the agent may have the same names from grpc-go.
+var healthFile = healthv1.File_agent_api_health_v1_health_proto
+
+func fileByPath(path string) (protoreflect.FileDescriptor, error) {
+	if path == healthFile.Path() {
+		return healthFile, nil
+	}
+	return protoregistry.GlobalFiles.FindFileByPath(path)
+}
+
+func fileBySymbol(name protoreflect.FullName) (protoreflect.FileDescriptor, error) {
+	var health protoregistry.Files
+	if err := health.RegisterFile(healthFile); err != nil {
+		return nil, err
+	}
+	symbol, err := health.FindDescriptorByName(name)
+	if err != nil {
+		symbol, err = protoregistry.GlobalFiles.FindDescriptorByName(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return symbol.ParentFile(), nil
 }
 
 // withImports returns the descriptors of a file and of all files that it imports. Only those of the API are served.
@@ -96,7 +122,7 @@ func descriptorOf(file protoreflect.FileDescriptor) ([]byte, error) {
 	if !strings.HasPrefix(file.Path(), "agent/api/") && !strings.HasPrefix(file.Path(), "google/protobuf/") {
 		return nil, protoregistry.NotFound
 	}
-	message, err := protoregistry.GlobalTypes.FindMessageByName(file.Messages().Get(0).FullName())
+	message, err := messageOf(file)
 	if err != nil {
 		return nil, err
 	}
@@ -106,4 +132,12 @@ func descriptorOf(file protoreflect.FileDescriptor) ([]byte, error) {
 		return nil, err
 	}
 	return io.ReadAll(z)
+}
+
+// messageOf returns one of the messages that a file declares.
+func messageOf(file protoreflect.FileDescriptor) (protoreflect.MessageType, error) {
+	if file == healthFile {
+		return new(healthv1.HealthCheckRequest).ProtoReflect().Type(), nil
+	}
+	return protoregistry.GlobalTypes.FindMessageByName(file.Messages().Get(0).FullName())
 }

@@ -11,9 +11,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"go/format"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
@@ -98,15 +100,41 @@ func run(ctx context.Context, plugin string, request []byte) error {
 		return errors.New(response.GetError())
 	}
 	for _, f := range response.File {
-		if old, _ := os.ReadFile(f.GetName()); string(old) == f.GetContent() {
+		content := []byte(f.GetContent())
+		if f.GetName() == healthCode {
+			content, err = withOwnRegistry(f.GetContent())
+			if err != nil {
+				return fmt.Errorf("%s: %w", f.GetName(), err)
+			}
+		}
+		if old, _ := os.ReadFile(f.GetName()); bytes.Equal(old, content) {
 			continue // a compiler may be reading it
 		}
 		if err := os.MkdirAll(filepath.Dir(f.GetName()), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(f.GetName(), []byte(f.GetContent()), 0o644); err != nil {
+		if err := os.WriteFile(f.GetName(), content, 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// healthCode declares the same names as the health package of grpc-go. If both were in protobuf's global registry, a program that links
+// both would panic at its start.
+const healthCode = "agent/api/health/v1/health.pb.go"
+
+// withOwnRegistry keeps the names of generated code out of the global registry. protoc-gen-go has no option for that.
+func withOwnRegistry(code string) ([]byte, error) {
+	for _, edit := range []struct{ after, add string }{
+		{"import (\n", `protoregistry "google.golang.org/protobuf/reflect/protoregistry"`},
+		{"protoimpl.TypeBuilder{\n", "TypeRegistry: new(protoregistry.Types),"},
+		{"protoimpl.DescBuilder{\n", "FileRegistry: new(protoregistry.Files),"},
+	} {
+		if strings.Count(code, edit.after) != 1 {
+			return nil, fmt.Errorf("the generated code does not have %q exactly once", edit.after)
+		}
+		code = strings.Replace(code, edit.after, edit.after+edit.add+"\n", 1)
+	}
+	return format.Source([]byte(code))
 }

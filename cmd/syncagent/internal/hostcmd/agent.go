@@ -14,6 +14,7 @@ import (
 
 	"syncagent/agent"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/memory"
 	"syncagent/cmd/syncagent/internal/systemd"
 )
 
@@ -79,6 +80,10 @@ func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) err
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	memory.Limit()
+	go memory.Tidy(ctx)
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)

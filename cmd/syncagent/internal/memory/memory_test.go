@@ -1,4 +1,4 @@
-package host
+package memory
 
 import (
 	"math"
@@ -45,7 +45,7 @@ func TestCollectorIsPacedByBytes(t *testing.T) {
 // Each collection sets what the next one waits for, up and down, for as long as the agent runs.
 func TestCollectorFollowsTheHeap(t *testing.T) {
 	t.Setenv("GOGC", "") // else the agent leaves the pace of the collector to it
-	LimitMemory()
+	Limit()
 	percent := func() uint64 { return read("/gc/gogc:percent") }
 	for range 2 {
 		ballast := make([]byte, 5*garbageBytes)

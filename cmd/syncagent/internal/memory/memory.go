@@ -1,4 +1,6 @@
-package host
+// Package memory keeps the process of `syncagent agent` small. It changes the garbage collector of the whole process, so package agent,
+// which other programs embed, does not use it.
+package memory
 
 import (
 	"context"
@@ -17,11 +19,11 @@ import (
 // garbageBytes is how much garbage may gather between two collections.
 const garbageBytes = 32 << 20
 
-// LimitMemory makes the garbage collector work harder than by default: an agent shares its host with the services it is
+// Limit makes the garbage collector work harder than by default: an agent shares its host with the services it is
 // there for. By default garbage grows with what is in use, which in a busy agent is mostly buffers of badger. There is
 // nothing in them to follow, so a collection costs no more beside 500 MB of them than beside 50. The operator's own GOGC and
 // GOMEMLIMIT win.
-var LimitMemory = sync.OnceFunc(func() {
+var Limit = sync.OnceFunc(func() {
 	if os.Getenv("GOGC") == "" {
 		pace()
 	}
@@ -58,11 +60,11 @@ const (
 	busyBytes    = 16 << 20 // allocated in one interval; an idle agent stays far below
 )
 
-// TidyMemory gives memory back to the host when a busy time is over. By itself the runtime keeps what an import needed for
+// Tidy gives memory back to the host when a busy time is over. By itself the runtime keeps what an import needed for
 // minutes, as nothing is allocated that would make it collect. With GOGC=off it forces no collection.
-func TidyMemory(ctx context.Context) error {
+func Tidy(ctx context.Context) {
 	if os.Getenv("GOGC") == "off" {
-		return nil
+		return
 	}
 	var t tidy
 	for pause.ForBeat(ctx, tidyInterval) {
@@ -70,7 +72,6 @@ func TidyMemory(ctx context.Context) error {
 			debug.FreeOSMemory()
 		}
 	}
-	return nil
 }
 
 // tidy decides when to give memory back: in the first quiet interval after a busy one.
