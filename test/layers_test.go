@@ -83,6 +83,7 @@ var below = map[string][]string{
 	"configs/usertext":       {},
 	"test/member":            {"acl", "crdtstore", "crdtstore/record", "p2p"},
 	"test/interop":           {"agent", "agent/agenttest", "agent/api", "agent/client", "crdtstore", "crdtstore/record"},
+	"test/exampleagents":     {"agent/agenttest", "agent/api", "agent/client", "agent/keys"},
 	"test/wire":              {},
 	"test/process":           {"agent/api", "agent/client"},
 	"test":                   {"test", "test/member", "test/wire", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/mirrors", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},

@@ -8,27 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/agent/agenttest"
 	"syncagent/agent/client"
 )
-
-// connect returns a client of an agent that runs for the example. In a program it is client.Dial alone.
-func connect() (c *client.Client, stop func()) {
-	socket, end, err := agenttest.Start()
-	if err != nil {
-		log.Fatal(err)
-	}
-	c, err = client.Dial(socket)
-	if err != nil {
-		log.Fatal(err)
-	}
-	return c, func() {
-		c.Close()
-		if err := end(); err != nil {
-			log.Fatal(err)
-		}
-	}
-}
 
 func Example() {
 	c, stop := connect() // client.Dial("/run/syncagent/agent.sock")
@@ -137,4 +118,30 @@ func ExampleClient_PutFrom() {
 	fmt.Println(e.Path, "has", e.Size, "bytes")
 	// Output:
 	// /images/boot has 1048576 bytes
+}
+
+// A program on a host without an agent is given the address of one agent, and finds the others by it.
+func ExampleDialNetwork() {
+	web1, stop := twoAgents() // client.Target{Address: "https://web1.example.com:7426", Key: "deploy.key", CA: "ca.crt"}
+	defer stop()
+	ctx := context.Background()
+	c, err := client.DialNetwork(ctx, web1)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	fmt.Println("agents:", c.Agents())
+	if _, err := c.Put(ctx, "/app/flag", []byte("on"), client.Wait(2)); err != nil {
+		log.Fatal(err)
+	}
+	stop() // web1 is lost
+	e, err := c.Get(ctx, "/app/flag")
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = c.Put(ctx, "/app/flag", []byte("off"))
+	fmt.Printf("it was %s, and can be written: %v\n", e.Value, err == nil)
+	// Output:
+	// agents: 2
+	// it was on, and can be written: true
 }

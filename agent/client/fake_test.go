@@ -12,14 +12,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/crdtstore/record"
 )
 
 // fakeAgent is an agent that holds paths and versions, but no values.
@@ -29,15 +27,10 @@ type fakeAgent struct {
 	mu      sync.Mutex
 	state   map[string]string // path -> version
 	changed chan struct{}     // closed and replaced at every change
-	network record.NetworkID
-	clock   record.HLC
-	relayed []*record.Write
-	modes   []uint16 // of the entries of those
-	refuse  error    // what Relay returns, if set
 }
 
 func newFakeAgent() *fakeAgent {
-	return &fakeAgent{state: map[string]string{}, changed: make(chan struct{}), clock: record.NewHLC(time.Now())}
+	return &fakeAgent{state: map[string]string{}, changed: make(chan struct{})}
 }
 
 func (f *fakeAgent) handler() http.Handler {
@@ -102,41 +95,6 @@ func (f *fakeAgent) Watch(ctx context.Context, _ *connect.Request[apiv1.WatchReq
 		case <-changed:
 		}
 	}
-}
-
-func (f *fakeAgent) Clock(_ context.Context, r *connect.Request[apiv1.ClockRequest]) (*connect.Response[apiv1.ClockResponse], error) {
-	answer := &apiv1.ClockResponse{Hlc: f.clock.Next().String(), Network: f.network.String()}
-	for _, path := range r.Msg.GetPaths() {
-		if err := record.CheckPath(path); err != nil {
-			return nil, refusal(api.CodeBadPath)
-		}
-		if p := r.Msg.GetPermit(); p != nil {
-			answer.Modes = append(answer.Modes, 0o640)
-		}
-	}
-	return connect.NewResponse(answer), nil
-}
-
-func (f *fakeAgent) Relay(_ context.Context, r *connect.Request[apiv1.RelayRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	if f.refuse != nil {
-		return nil, f.refuse
-	}
-	w, err := record.ParseWrite(r.Msg.GetWrite(), record.PublicKey{})
-	if err != nil {
-		return nil, err
-	}
-	for i, b := range r.Msg.GetEntries() {
-		e, err := record.ParseEntry(b)
-		if err != nil {
-			return nil, err
-		}
-		if e.ID() != w.Slots[i].Entry || !w.Slots[i].Matches(f.network, e.Path) {
-			return nil, errors.New("the entry is not that of its slot")
-		}
-		f.modes = append(f.modes, e.Mode)
-	}
-	f.relayed = append(f.relayed, w)
-	return connect.NewResponse(&apiv1.WriteResponse{Paths: int64(len(w.Slots))}), nil
 }
 
 // refusal is an error as an agent sends it.

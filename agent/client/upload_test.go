@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -9,11 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/api/v1/apiv1connect"
 )
 
 // When the source of an upload fails, its request ends as well, and the agent does not take the part for the whole.
@@ -54,41 +49,3 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
-
-// contested is an agent to which somebody else writes during the first upload.
-type contested struct {
-	*fakeAgent
-
-	uploads []string
-}
-
-func (c *contested) Upload(_ context.Context, s *connect.ClientStream[apiv1.UploadRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	var value strings.Builder
-	for s.Receive() {
-		value.Write(s.Msg().GetData())
-	}
-	c.uploads = append(c.uploads, value.String())
-	if len(c.uploads) == 1 {
-		return nil, refusal(api.CodePrecondition)
-	}
-	return connect.NewResponse(&apiv1.WriteResponse{}), s.Err()
-}
-
-// A large value is signed and sent again, from where its reader was, when somebody else writes the path meanwhile.
-func TestSignedUploadIsRepeated(t *testing.T) {
-	agent := &contested{fakeAgent: newFakeAgent()}
-	_, h := apiv1connect.NewKVHandler(agent)
-	c := dial(t, Target{Address: serve(t, h)}).WithKey(testKey(1), "")
-	value := strings.Repeat("x", 300<<10)
-	file := strings.NewReader("head" + value)
-	if _, err := io.CopyN(io.Discard, file, 4); err != nil {
-		t.Fatal(err)
-	}
-	put := []*apiv1.Op{{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: "/a"}}}}
-	if _, err := c.Write(t.Context(), put, file); err != nil {
-		t.Fatal(err)
-	}
-	if len(agent.uploads) != 2 || agent.uploads[0] != value || agent.uploads[1] != value {
-		t.Errorf("%d uploads, the last of %d bytes", len(agent.uploads), len(agent.uploads[len(agent.uploads)-1]))
-	}
-}

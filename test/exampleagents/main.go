@@ -1,11 +1,18 @@
-package client_test
+// Command exampleagents runs agents for the examples of package client. If these imported the agent, `go mod tidy` of every program
+// that uses the client would download libp2p and badger.
+//
+// It prints a client.Target as JSON. At each line of its input, or at the end of it, it stops one agent and prints a line.
+package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
+	"flag"
 	"fmt"
 	"log"
 	"net"
@@ -13,7 +20,7 @@ import (
 	"path/filepath"
 	"time"
 
-	rpc "connectrpc.com/connect"
+	"connectrpc.com/connect"
 
 	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
@@ -21,30 +28,27 @@ import (
 	"syncagent/agent/keys"
 )
 
-// A program on a host without an agent is given the address of one agent, and finds the others by it.
-func ExampleDialNetwork() {
-	web1, stop := twoAgents() // client.Target{Address: "https://web1.example.com:7426", Key: "deploy.key", CA: "ca.crt"}
-	defer stop()
-	ctx := context.Background()
-	c, err := client.DialNetwork(ctx, web1)
-	if err != nil {
-		log.Fatal(err)
+func main() {
+	two := flag.Bool("two", false, "run two agents that serve TLS, instead of one with a socket")
+	flag.Parse()
+	start, count := oneAgent, 1
+	if *two {
+		start, count = twoAgents, 2
 	}
-	defer c.Close()
-	fmt.Println("agents:", c.Agents())
-	if _, err := c.Put(ctx, "/app/flag", []byte("on"), client.Wait(2)); err != nil {
-		log.Fatal(err)
+	target, stop := start()
+	must(json.NewEncoder(os.Stdout).Encode(target))
+	input := bufio.NewScanner(os.Stdin)
+	for range count {
+		input.Scan()
+		stop()
+		fmt.Println("stopped")
 	}
-	stop() // web1 is lost
-	e, err := c.Get(ctx, "/app/flag")
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = c.Put(ctx, "/app/flag", []byte("off"))
-	fmt.Printf("it was %s, and can be written: %v\n", e.Value, err == nil)
-	// Output:
-	// agents: 2
-	// it was on, and can be written: true
+}
+
+func oneAgent() (target client.Target, stop func()) {
+	socket, end, err := agenttest.Start()
+	must(err)
+	return client.Target{Address: socket}, func() { must(end()) }
 }
 
 // twoAgents runs web1 and web2, and returns how to reach web1. Stop ends web1 when it is called first, and then the rest.
@@ -61,7 +65,7 @@ func twoAgents() (web1 client.Target, stop func()) {
 	var stops []func() error
 	for i, c := range hosts {
 		if i > 0 {
-			id, err := first.Agent.ID(context.Background(), rpc.NewRequest(&apiv1.IDRequest{}))
+			id, err := first.Agent.ID(context.Background(), connect.NewRequest(&apiv1.IDRequest{}))
 			must(err)
 			c.Bootstrap = id.Msg.GetAddrs()
 		}
@@ -71,7 +75,7 @@ func twoAgents() (web1 client.Target, stop func()) {
 		stops = append(stops, end)
 	}
 	for web1.Address == "" { // until they know each other
-		r, err := first.Fleet.Hosts(context.Background(), rpc.NewRequest(&apiv1.HostsRequest{}))
+		r, err := first.Fleet.Hosts(context.Background(), connect.NewRequest(&apiv1.HostsRequest{}))
 		must(err)
 		if all := r.Msg.GetHosts(); len(all) == 2 && all[1].GetReport().GetApi() != "" {
 			web1 = client.Target{Address: all[0].GetReport().GetApi(), Key: hosts[0].IdentityFile(), CA: cert}
