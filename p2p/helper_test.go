@@ -123,6 +123,11 @@ func start(t testing.TB, name string, r *fakeReplica, o Options) *agent {
 		}
 	}
 	t.Cleanup(h.stop)
+	// A peer that dials sooner is refused by TCP and may get through by QUIC. It then closes that connection for the sake of TCP, in the
+	// middle of the test. Virtual time has no QUIC, and a node with a file of peers may be a copy, which never opens.
+	if simulationOf(t) == nil && o.PeersFile == "" {
+		eventually(t, n.gate.isOpen, "%s takes connections", name)
+	}
 	return h
 }
 
