@@ -183,7 +183,9 @@ func TestUnitsAreValid(t *testing.T) {
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(read(t, unit), "/usr/bin/syncagent", "/bin/true")), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if out, err := exec.Command(analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {
+		// It also loads the units of this machine, and may warn of those.
+		out, err := exec.Command(analyze, "verify", "--man=no", file).CombinedOutput()
+		if err != nil || strings.Contains(string(out), strings.TrimSuffix(unit, ".service")) {
 			t.Errorf("%s: %v\n%s", unit, err, out)
 		}
 	}

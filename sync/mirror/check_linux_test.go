@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +18,14 @@ func skipWithoutView(t *testing.T, m *Mirror) {
 	t.Helper()
 	if notes := m.Status().Notes; len(notes) > 0 {
 		t.Skip(notes)
+	}
+	// A single run falls back to a check in place, without a note.
+	args := []string{"--mount", "true"}
+	if os.Geteuid() != 0 {
+		args = append([]string{"--map-root-user"}, args...)
+	}
+	if out, err := exec.Command("unshare", args...).CombinedOutput(); err != nil {
+		t.Skipf("this user may not mount: %v: %s", err, out)
 	}
 }
 
