@@ -12,7 +12,7 @@ TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
 
-# The release and the commit in one word, such as 0.2.0+2c06cbec. A source without git has only the release.
+# The release and the commit in one word, such as 0.3.0+2c06cbec. A source without git has only the release.
 release := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncagent/internal/cli/version.go)
 version := $(release)$(addprefix +,$(shell git describe --always --dirty --exclude='*' 2>/dev/null))
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
@@ -32,9 +32,13 @@ demo test test-all system: export CGO_ENABLED ?= 0
 arithmetic = filippo.io/edwards25519/... $(addprefix crypto/internal/fips140/,edwards25519/... nistec/... mlkem sha3)
 detector = $(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)' -gcflags=all=-dwarf=false $(arithmetic:%='-gcflags=%=-dwarf=false -race=false')
 
+# How long the tests of one package may take. With the time to compile, a test that hangs ends `make test` within ten minutes.
+timeout = 40m
+test: timeout = $(if $(race),40m,5m)
+
 # `make lint` runs vet, which would look at every library here.
 # Without the detector, tests wait more than they compute, so four packages run at once.
-gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(detector),-p 4) -vet=off -timeout 40m -parallel=6 $(TESTFLAGS)
+gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(detector),-p 4) -vet=off -timeout $(timeout) -parallel=6 $(TESTFLAGS)
 
 # The program for hosts is static, and the same commit gives the same bytes.
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
