@@ -32,7 +32,7 @@ import (
 // who sends it.
 //
 //	stranger  length(u8) name
-//	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
+//	member    1: it takes no more than the name, as agents with store version 3; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
 //	member    size(u32) block                         only to a host that is a member for it now, unless it is new itself; not from earlier releases
 //	member    size(u32) time(u64)                     instead, if it did not take the block: its agent time in ms; not from earlier releases

@@ -94,7 +94,7 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 	}
 }
 
-// TestMemberThatSaysLittleToStrangers: agents of December 2026 take a name, answer it by 1, and close. A member that answers nothing holds up
+// TestMemberThatSaysLittleToStrangers: agents with store version 3 take a name, answer it by 1, and close. A member that answers nothing holds up
 // a stranger for a limited time.
 func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	virtual(t, func(t *testing.T) {

@@ -31,7 +31,7 @@ type rush struct {
 
 	mu      sync.Mutex
 	members int
-	began   time.Time // when that first rose after a lull
+	began   time.Time // start of the current burst of joins
 	grown   time.Time // when that last rose
 	records int       // in the book, when many was computed
 	many    bool

@@ -46,7 +46,7 @@ type DB struct {
 // four times as much for each table that is being built. A transaction may take 15 % of a memtable.
 const (
 	memtable    = 8 << 20
-	oldMemtable = 16 << 20 // of stores before November 2026
+	oldMemtable = 16 << 20 // of early stores, up to store version 2
 )
 
 // valueLogFrom is the size from which badger puts a value into its value log.

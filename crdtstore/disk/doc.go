@@ -32,4 +32,23 @@
 // badger skips a damaged block of a table without an error. So the tables are verified after a wrong checksum, before merges, and
 // before a backup or a compaction ends, and the agent exits if one is damaged. A foreign file that badger would take for its own
 // gets the suffix ".stray".
+//
+// # Private parts of badger
+//
+// badger has no options for the following. Read this list against its changes at every upgrade, and run these tests.
+//
+//   - mergers.go links to DB.stopCompactions and DB.startCompactions. That spares an idle agent most of its wake-ups. There is no
+//     fallback: if badger renames them, the program does not link. TestMergersRunOnlyWhileThereIsWork.
+//   - pages.go finds the tables of each level by reflection, and releases their mapped pages. That lowers the peak of memory in a large
+//     import. Without those fields it does nothing. TestPagesOfTablesAreReleased.
+//   - buffers.go finds the pool of table buffers by reflection, and empties it. That frees memory sooner after a large import. Without
+//     those fields it does nothing. TestBuffersGoWithTheMemtable.
+//   - hook_linux.go links to the variable behind unix.Mmap, by which badger maps its files, and gives each file its blocks first. A full
+//     disk is then an error instead of SIGBUS. If the variable has another layout, Open logs that. TestHookIsInstalled, TestDiskFillsUp.
+//   - guard.go replaces y.ErrChecksumMismatch by an error that counts its uses. So a damaged block fails a read instead of ending its
+//     table silently. TestReadsFailAtADamagedTable.
+//   - badgerLog.Debugf recognises the log line before a merge, and blocks there until the tables are verified. So a merge drops no rows
+//     behind damage. TestMergesAreAnnounced, TestMergeDropsNothingBehindDamage.
+//   - table.go, logformat.go and logs.go know the names and formats of badger's files, to sync, verify and recover them.
+//     TestFormatsOfBadger, TestLogsOfBadger.
 package disk

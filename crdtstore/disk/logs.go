@@ -72,7 +72,7 @@ func (l *logs) prepare() error {
 	return nil
 }
 
-// advance notices when badger has begun the next log. It returns it a size before it writes to it.
+// advance notices when badger has begun the next log. badger gives a log its size before it writes to it.
 func (l *logs) advance() error {
 	if l.next == nil {
 		return nil

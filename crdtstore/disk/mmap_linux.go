@@ -77,7 +77,7 @@ func callFallocate(fd int, mode uint32, offset, size int64) error {
 	}
 }
 
-// allocate returns a new file all its blocks, or none. On file systems that cannot do that, the error is not one of isFull,
+// allocate gives a new file all its blocks, or none. On file systems that cannot do that, the error is not one of isFull,
 // and files stay as badger makes them.
 func allocate(fd int, size int64) error {
 	err := callFallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, size)
@@ -93,7 +93,7 @@ func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(er
 // the changes after it would not be read.
 const manifestAhead = 64 << 10
 
-// reserveManifest returns the MANIFEST the blocks that its next change needs.
+// reserveManifest gives the MANIFEST the blocks that its next change needs.
 func reserveManifest(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, "MANIFEST"), os.O_RDWR, 0)
 	if err != nil {

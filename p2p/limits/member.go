@@ -97,7 +97,7 @@ type Member struct {
 	Requests    Semaphore // for blocks, that are answered
 	Comparisons Semaphore // that are answered
 	Questions   Semaphore // for its progress, that it is asked
-	Relayed     Semaphore // that it is to pass on or gets from others
+	Relayed     Semaphore // limits concurrent relayed requests to and through this member
 	Transfers   Semaphore // of our values, that it passes on
 	streams     atomic.Int32
 
@@ -179,7 +179,7 @@ func (m *Member) charge(bytes int) int {
 	return min(bytes, m.bytes.Burst())
 }
 
-// AllowSign counts a greeting or sign of life. It returns false if it is to be charged as other bytes are.
+// AllowSign counts a keep-alive or a greeting; it has nothing to do with signatures. It returns false if it is to be charged as other bytes are.
 func (m *Member) AllowSign() bool { return m.signs.Allow() }
 
 // ReservePolicy counts a policy text that the member offers. The caller waits for the delay before it parses the text.

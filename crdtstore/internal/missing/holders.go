@@ -88,7 +88,7 @@ func holders(overdue []want, self record.PublicKey, connected func(record.Public
 			}
 			author = author || k == o.Author
 			reader = reader || p.MayRead(k, o.Tags)
-			other = other || !r.lacks && !o.lost && o.since != 0 && now-o.since > askAnybody
+			other = other || !r.lacks && !o.lost && o.firstAsked != 0 && now-o.firstAsked > askAnybody
 		}
 		switch {
 		case author:
@@ -104,7 +104,7 @@ func holders(overdue []want, self record.PublicKey, connected func(record.Public
 
 // expectedOf reports whether one of the connected members is likely to bring a want: it may hold it, and has not refused yet.
 func (o *want) expectedOf(connected []record.PublicKey, p *acl.Policy, now int64) bool {
-	if o.since != 0 && now-o.since > answerWithin {
+	if o.firstAsked != 0 && now-o.firstAsked > answerWithin {
 		return false
 	}
 	return slices.ContainsFunc(connected, func(k record.PublicKey) bool {

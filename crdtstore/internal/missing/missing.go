@@ -73,12 +73,12 @@ type List struct {
 // want is a missing slot and whom it was asked of. All times are agent time in milliseconds.
 type want struct {
 	Slot
-	came    int64 // when the last chunk came, 0: none yet
-	since   int64 // when it was first given out
-	asked   int64 // before then it is not given out again
-	refused map[record.PublicKey]refusal
-	gone    bool // it is no longer wanted
-	lost    bool // it is given up, until a chunk comes
+	came       int64 // when the last chunk came, 0: none yet
+	firstAsked int64 // when it was first given out
+	asked      int64 // before then it is not given out again
+	refused    map[record.PublicKey]refusal
+	gone       bool // it is no longer wanted
+	lost       bool // it is given up, until a chunk comes
 
 	download  *download // of its write; nil for an entry
 	abandoned bool      // it was begun, and a newer version is fetched instead
@@ -302,10 +302,10 @@ func (l *List) first(o *want) bool {
 // mayHave reports whether a peer may hold the entry: the agents that may read it and its author, and after a while
 // every member, because an agent that relayed the entry keeps it, too.
 func (o *want) mayHave(peer record.PublicKey, p *acl.Policy, now int64) bool {
-	if o.since == 0 {
-		o.since = now
+	if o.firstAsked == 0 {
+		o.firstAsked = now
 	}
-	return peer == o.Author || p.MayRead(peer, o.Tags) || now-o.since > askAnybody && p.Member(peer)
+	return peer == o.Author || p.MayRead(peer, o.Tags) || now-o.firstAsked > askAnybody && p.Member(peer)
 }
 
 // Entries returns up to limit entries to ask a peer for now, in the order in which their blocks came. The highest version of a path
@@ -394,7 +394,7 @@ func (l *List) ForgetTimes(now int64) {
 	defer l.mu.Unlock()
 	for _, list := range l.byPath {
 		for _, o := range list {
-			o.since, o.asked, o.refused = 0, 0, nil
+			o.firstAsked, o.asked, o.refused = 0, 0, nil
 			o.Since, o.came = min(o.Since, now), 0
 		}
 	}

@@ -26,7 +26,7 @@ const (
 	FramePeers  byte = 13
 	FrameShown  byte = 14
 
-	// FrameAlone says that the sender takes entries behind their block without a copy of it, for agents of December 2026.
+	// FrameAlone says that the sender takes entries behind their block without a copy of it, for agents with store version 3.
 	FrameAlone byte = 15
 	// FrameEarly says that the sender takes entries before their block. Earlier agents do not.
 	FrameEarly byte = 16
