@@ -21,7 +21,11 @@ type logEnd struct {
 	log    *os.File
 	offset int64 // where the data ended at the last look that found no reader
 	since  int64 // bytes that were committed since, at most
+	onZFS  bool  // it has no such folios, and syncs its whole pool to answer a seek in a changed file
 }
+
+// zfsMagic is the type that statfs reports for ZFS.
+const zfsMagic = 0x2fc12fc1
 
 // dropReadAhead evicts the folios that another reader of the log, such as a backup program, has brought into the cache. Call it before
 // a commit, while all is synced: a folio that is mapped or dirty stays, and one of them may span the end of the data.
@@ -30,7 +34,13 @@ type logEnd struct {
 // reader, wherever it has stopped.
 func (e *logEnd) dropReadAhead(log *os.File) {
 	if log != e.log {
+		var st unix.Statfs_t
+		err := unix.Fstatfs(int(log.Fd()), &st)
 		e.log, e.offset = log, 0
+		e.onZFS = err == nil && st.Type == zfsMagic
+	}
+	if e.onZFS {
+		return
 	}
 	fd := int(log.Fd())
 	unwritten := e.offset + e.since + int64(os.Getpagesize())

@@ -171,3 +171,22 @@ func bytesWritten(t *testing.T) (n int) {
 	}
 	return n
 }
+
+// A seek moves the offset of the file, which shows it.
+func TestLogOnZFSIsNotSearched(t *testing.T) {
+	log, err := os.CreateTemp(t.TempDir(), "log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	if _, err := log.WriteAt([]byte("row"), 0); err != nil {
+		t.Fatal(err)
+	}
+	for _, onZFS := range []bool{true, false} {
+		end := logEnd{log: log, onZFS: onZFS}
+		end.dropReadAhead(log)
+		if at, _ := log.Seek(0, io.SeekCurrent); (at == 0) != onZFS {
+			t.Errorf("on ZFS %t: the offset is %d", onZFS, at)
+		}
+	}
+}
