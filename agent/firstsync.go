@@ -28,33 +28,38 @@ const (
 
 // openFirstSync finds out whether this host is new. It comes before the store is made.
 func (r *running) openFirstSync() (err error) {
-	if !r.config.HasStore() && !r.madeByInit() {
+	byInit, grown := r.madeByInit()
+	if !r.config.HasStore() && (!byInit || grown) {
 		if err := firstsync.Begin(r.config.DataDir); err != nil {
 			return err
 		}
 	}
 	r.firstSync, err = firstsync.Open(r.config.DataDir)
+	if grown && r.firstSync != nil {
+		r.firstSync.ExpectMembers()
+	}
 	return err
 }
 
 // madeByInit reports whether the network began on this host: the policy beside its configuration names it, and either that policy has no
-// other host, or there is no address to join at.
-func (r *running) madeByInit() bool {
+// other host, or there is no address to join at. Grown says that others were admitted or invited later: then an empty store has lost its values.
+func (r *running) madeByInit() (byInit, grown bool) {
 	text, _, err := r.config.ReadFirstPolicy()
 	if errors.Is(err, fs.ErrNotExist) { // a program that embeds the agent may apply the first policy itself
 		_, noToken := os.Stat(r.config.TokenFile())
-		return noToken != nil && r.config.NetworkToken == "" && len(r.config.Bootstrap) == 0
+		return noToken != nil && r.config.NetworkToken == "" && len(r.config.Bootstrap) == 0, false
 	}
 	if err != nil || r.config.FirstPolicy != "" {
-		return false
+		return false, false
 	}
 	first, err := acl.ParseSigned(text)
 	if err != nil || !first.File.HasKey(record.KeyOf(r.agent.key)) {
-		return false
+		return false, false
 	}
 	members := acl.Compile(r.agent.network, first, nil).Members()
 	onlyHost := len(members) == 1 && len(first.File.Invitations()) == 0
-	return onlyHost || len(r.config.Bootstrap) == 0
+	byInit = onlyHost || len(r.config.Bootstrap) == 0
+	return byInit, byInit && !onlyHost && first.Serial > 1
 }
 
 // concludeFirstSync returns when this host is not new any more, or ctx has ended.

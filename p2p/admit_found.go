@@ -195,6 +195,9 @@ func (fo *founder) isCandidate() bool {
 	if !fo.admission.isMember() || fo.gate.Paused() {
 		return false
 	}
+	if fo.stages.own.ExpectsMembers() { // only they can say that they have no values either
+		return len(fo.sessions.members()) > 0
+	}
 	return fo.named.Load() || fo.handshaker.isSought()
 }
 
@@ -249,6 +252,9 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 		o.Lines = append(o.Lines, obstacle)
 	case o.Founding:
 		o.Lines = append(o.Lines, "a bootstrap host founds the network in a few seconds, unless a member shows up")
+	case fo.stages.own.ExpectsMembers():
+		o.Lines = append(o.Lines, "this host has an empty store, and waits for one of the other members in policy.txt; if none is left, restore a backup, "+
+			"or begin without values: remove the file first-sync in data_dir, and restart the agent")
 	default:
 		o.Lines = append(o.Lines, "only a bootstrap host founds a network; if this is the first one and cannot reach its own address, as behind NAT: "+
 			"add "+fo.ownAddress()+" to bootstrap on this host only, and run syncagent reload")

@@ -46,6 +46,7 @@ const (
 type State struct {
 	file           string
 	stage          atomic.Uint32
+	expects        atomic.Bool // see ExpectMembers
 	arrived, ended chan struct{}
 	mu             sync.Mutex // held while the stage or the file changes
 }
@@ -92,6 +93,12 @@ func (s *State) Pending() bool {
 		return true
 	}
 }
+
+// ExpectMembers says that this host has been in a network with others, so that their silence is no reason to found one. It holds until a restart.
+func (s *State) ExpectMembers() { s.expects.Store(true) }
+
+// ExpectsMembers reports whether ExpectMembers was called.
+func (s *State) ExpectsMembers() bool { return s != nil && s.expects.Load() }
 
 // NoteNetwork notes that a network exists, so that this host founds none. After an error that holds until a restart.
 func (s *State) NoteNetwork() error {
