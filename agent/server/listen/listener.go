@@ -33,6 +33,11 @@ type conn struct {
 	identify func() (*access.Caller, error) // nil until the other side has shown who it is
 	caller   *access.Caller
 	err      error // why the caller may do nothing
+
+	// onUse is called at the first request, and at each recheck after it; it may be nil. Until then the other side may not have
+	// proved that it has the key of its certificate.
+	onUse func(*access.Caller)
+	used  bool
 }
 
 func newListener(l net.Listener) *Listener {
@@ -122,6 +127,16 @@ func (c *conn) recheck() {
 	now, err := c.identify()
 	if (err == nil) != (c.err == nil) || err == nil && !now.Equal(c.caller) {
 		_ = c.Conn.Close()
+	} else if c.used {
+		c.noteUse()
+	}
+}
+
+// noteUse calls onUse. The caller holds mu.
+func (c *conn) noteUse() {
+	c.used = true
+	if c.onUse != nil && c.err == nil {
+		c.onUse(c.caller)
 	}
 }
 
@@ -144,5 +159,8 @@ func CallerOf(ctx context.Context) (*access.Caller, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.used {
+		c.noteUse()
+	}
 	return c.caller, c.err
 }

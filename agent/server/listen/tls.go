@@ -116,6 +116,7 @@ func readTLS(c TLS) (*tlsFiles, error) {
 type tlsAuth struct {
 	options Options
 	now     func() time.Time
+	ending  endingClients
 
 	mu     sync.Mutex // held while files are read, for which handshakes do not wait
 	wanted TLS
@@ -173,6 +174,8 @@ func (a *tlsAuth) config() *tls.Config {
 				SessionTicketsDisabled: true, // every connection shows its certificate
 				VerifyConnection: func(s tls.ConnectionState) error {
 					chain := &access.Chain{Certs: s.PeerCertificates}
+					connected := a.now()
+					c.onUse = func(who *access.Caller) { a.ending.note(who.Name, chain.Certs[0], connected, a.now()) }
 					err := c.setIdentity(func() (*access.Caller, error) { return a.identify(chain) })
 					if err != nil {
 						sometimes.Do(func() {
@@ -274,6 +277,7 @@ func (l *Listeners) reportExpiry(now time.Time) {
 	for setting, message := range messages {
 		l.options.Alarm(alarmcode.TLSEnds, setting, message)
 	}
+	l.auth.ending.report(now, l.options.Alarm)
 }
 
 // certsIn returns the certificates in a PEM file, none if it cannot be read.

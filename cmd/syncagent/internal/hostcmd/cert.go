@@ -3,14 +3,17 @@
 package hostcmd
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	"syncagent/agent/certs"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
 )
 
 const (
@@ -39,8 +42,7 @@ func Cert() *cobra.Command {
   syncagent cert client --key deploy.key   for an identity key, which needs no authority
 
 The first one also creates the authority, ca.crt and ca.key. Clients need ca.crt; do not keep
-ca.key on the hosts. Keys get mode 0600. Existing files are only overwritten by
-` + "`syncagent cert server --renew`" + `.`,
+ca.key on the hosts. Keys get mode 0600. Existing files are only overwritten with --renew.`,
 	}
 }
 
@@ -75,6 +77,40 @@ func (o *certOptions) authority() (*certs.Authority, error) {
 
 func withExtension(file, extension string) string {
 	return strings.TrimSuffix(file, filepath.Ext(file)) + extension
+}
+
+// replaceFiles has create make new files, and puts them in place of the old ones. Without old.Key it replaces only the certificate.
+func replaceFiles(old certs.Files, create func(next certs.Files) error) error {
+	if _, err := os.Stat(old.Cert); err != nil {
+		return nothingToRenew(err)
+	}
+	dir := filepath.Dir(old.Cert)
+	temp, err := os.MkdirTemp(dir, ".syncagent-new-*")
+	if err != nil {
+		return cli.CreateFailure("directory", dir, err)
+	}
+	defer os.RemoveAll(temp) //nolint:errcheck // it has nothing that anybody needs
+	next := (&certOptions{dir: temp}).files("next")
+	if err := create(next); err != nil {
+		return err
+	}
+	for from, to := range map[string]string{next.Key: old.Key, next.Cert: old.Cert} {
+		if to == "" {
+			continue
+		}
+		text, err := os.ReadFile(from)
+		if err == nil {
+			err = userfile.Write(to, text, userfile.KeepMode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func nothingToRenew(why error) error {
+	return api.Errorf("file", "no certificate to renew: %w", why).WithHint("--dir names its directory; without --renew a new one is made")
 }
 
 // showWritten prints the names of the files that a command has written, unless it failed.

@@ -3,6 +3,7 @@
 package hostcmd
 
 import (
+	"bytes"
 	"context"
 	"path/filepath"
 	"strings"
@@ -26,13 +27,16 @@ can only be given read rights. NAME may also be a SPIFFE ID, spiffe://DOMAIN/PAT
 are then named after its last segment.
 
 With --key, create a certificate that the identity key in FILE signs itself: the client then
-has the rights of that identity. Only the .crt file is written.`,
+has the rights of that identity. Only the .crt file is written.
+
+With --renew, replace the files. They keep their owner, and an identity key stays as it is.`,
 		Args: cli.Args(1),
 		RunE: cli.RunWith(env, runCertClient, &o),
 	}
 	o.add(cmd, "365d")
 	o.addAuthority(cmd)
 	cmd.Flags().StringVar(&o.key, "key", "", "create it for the identity key in `FILE`")
+	cmd.Flags().BoolVar(&o.renew, "renew", false, "replace the certificate in --dir with a new one")
 	return cmd
 }
 
@@ -51,7 +55,8 @@ func runCertClient(_ context.Context, env *cli.Env, args []string, o certOptions
 			name = "client"
 		}
 		files := certs.Files{Cert: filepath.Join(o.dir, withExtension(name, ".crt")), Key: o.key}
-		if err := certs.WriteIdentity(files.Cert, o.key, life); err != nil {
+		create := func(f certs.Files) error { return certs.WriteIdentity(f.Cert, o.key, life) }
+		if err := o.write(certs.Files{Cert: files.Cert}, create); err != nil {
 			return err
 		}
 		env.Show(map[string]string{"cert": files.Cert, "key": files.Key}, func() { env.Note("wrote %s", files.Cert) })
@@ -65,5 +70,34 @@ func runCertClient(_ context.Context, env *cli.Env, args []string, o certOptions
 	if name == "" || strings.HasPrefix(name, ".") || name == "ca" || name == "server" {
 		return cli.Usagef("client %q: the name cannot be used for its files", args[0])
 	}
-	return showWritten(env, o.files(name), authority.Client(o.files(name), args[0], life))
+	files := o.files(name)
+	if o.renew {
+		if err := checkRenewable(files, args[0]); err != nil {
+			return err
+		}
+	}
+	err = o.write(files, func(f certs.Files) error { return authority.Client(f, args[0], life) })
+	return showWritten(env, files, err)
+}
+
+// write has create make the files, which replace the old ones with --renew.
+func (o *certOptions) write(files certs.Files, create func(certs.Files) error) error {
+	if o.renew {
+		return replaceFiles(files, create)
+	}
+	return create(files)
+}
+
+// checkRenewable fails unless the files are those of a client with this name. NAME.key may be an identity key, which nothing could bring back.
+func checkRenewable(files certs.Files, name string) error {
+	pair, err := keys.Pair(files.Cert, files.Key)
+	if err != nil {
+		return nothingToRenew(err)
+	}
+	hasID := len(pair.Leaf.URIs) == 1 && pair.Leaf.URIs[0].String() == name
+	selfSigned := bytes.Equal(pair.Leaf.RawIssuer, pair.Leaf.RawSubject)
+	if selfSigned || !hasID && pair.Leaf.Subject.CommonName != name {
+		return cli.Usagef("%s was not issued to the client %q", files.Cert, name).WithHint("give the name that it was made for, or --key FILE for an identity key")
+	}
+	return nil
 }

@@ -8,13 +8,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"syncagent/agent/api"
 	"syncagent/agent/certs"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -75,7 +73,7 @@ func runCertServer(_ context.Context, env *cli.Env, hosts []string, o certOption
 func namesIn(old certs.Files, hosts []string) ([]string, error) {
 	pair, err := tls.LoadX509KeyPair(old.Cert, old.Key)
 	if err != nil {
-		return nil, api.Errorf("file", "no certificate to renew: %w", err).WithHint("--dir names its directory; without --renew a new one is made")
+		return nil, nothingToRenew(err)
 	}
 	if len(hosts) == 0 {
 		hosts = pair.Leaf.DNSNames
@@ -88,26 +86,7 @@ func namesIn(old certs.Files, hosts []string) ([]string, error) {
 
 // replaceServer is Server for files that exist.
 func replaceServer(authority *certs.Authority, old certs.Files, hosts []string, life time.Duration) error {
-	dir := filepath.Dir(old.Cert)
-	temp, err := os.MkdirTemp(dir, ".syncagent-new-*")
-	if err != nil {
-		return cli.CreateFailure("directory", dir, err)
-	}
-	defer os.RemoveAll(temp) //nolint:errcheck // it has nothing that anybody needs
-	next := (&certOptions{dir: temp}).files("server")
-	if err := authority.Server(next, hosts, life); err != nil {
-		return err
-	}
-	for from, to := range map[string]string{next.Key: old.Key, next.Cert: old.Cert} {
-		text, err := os.ReadFile(from)
-		if err == nil {
-			err = userfile.Write(to, text, userfile.KeepMode)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return replaceFiles(old, func(next certs.Files) error { return authority.Server(next, hosts, life) })
 }
 
 // firstAuthority creates an authority if none is there or named.
