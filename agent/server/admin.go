@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/dirsize"
 	"syncagent/internal/printable"
 )
 
@@ -30,6 +31,7 @@ type service struct {
 	started time.Time
 	branch  string                // see apiv1.ShowResponse
 	busy    func() []*apiv1.Alarm // the limits of the server that are used up
+	dirSize dirsize.Meter
 }
 
 // ready reports whether the agent can take requests of all kinds.
@@ -153,6 +155,7 @@ func (s *service) status() *apiv1.StatusResponse {
 		MissingEntries:  int64(stats.Missing),
 		WithheldEntries: stats.Withheld,
 		DiskFree:        stats.DiskFree,
+		DiskUsed:        s.dirSize.Bytes(s.Page.DataDir),
 		Alarms:          s.Alarms.Messages(),
 		Peers:           s.Options.Peers.Peers(),
 		Paused:          s.Options.Peers.Paused(),
@@ -180,7 +183,7 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		Name: r.Name, PeerId: r.PeerId, Network: r.Network, Version: r.Version, UptimeS: r.UptimeS, Ready: r.Ready,
 		Entries: r.Entries, ViewDigest: r.ViewDigest, BlockDigest: r.BlockDigest, Blocks: r.Blocks, Heads: r.Heads,
 		Pending: r.Pending, MissingEntries: r.MissingEntries, WithheldEntries: r.WithheldEntries,
-		PolicySerial: r.PolicySerial, PolicyHash: r.PolicyHash, DiskFree: r.DiskFree, Paused: r.Paused,
+		PolicySerial: r.PolicySerial, PolicyHash: r.PolicyHash, DiskFree: r.DiskFree, DiskUsed: r.DiskUsed, Paused: r.Paused,
 		Peers: publicPeers(r.Peers), NotSynced: r.NotSynced,
 	}
 	for _, a := range r.Alarms {

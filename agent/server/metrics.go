@@ -71,6 +71,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	metric("entries_missing", "Entries that this agent may read and lacks.", float64(s.GetMissingEntries()))
 	metric("entries_withheld", "Entries that this agent may not read.", float64(s.GetWithheldEntries()))
 	metric("store_free_bytes", "Free bytes on the disk of the store.", float64(s.GetDiskFree()))
+	if used := s.GetDiskUsed(); used > 0 {
+		metric("store_used_bytes", "Bytes that data_dir takes on its disk.", float64(used))
+	}
 	metric("policy_serial", "Serial of the policy in force, 0 for none.", float64(s.GetPolicySerial()))
 	codes := map[string]bool{} // several mirrors can raise one code
 	for _, a := range s.GetAlarms() {

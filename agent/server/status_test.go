@@ -13,7 +13,7 @@ import (
 // publicFields are what callers see of a status that may not control the agent. None may name a path of the store.
 var publicFields = strings.Fields(`
 	name peer_id network version uptime_s ready entries view_digest block_digest blocks heads pending missing_entries
-	withheld_entries policy_serial policy_hash disk_free paused not_synced
+	withheld_entries policy_serial policy_hash disk_free disk_used paused not_synced
 	alarms alarms.code alarms.since alarms.hint
 	peers peers.peer_id peers.alias peers.name peers.version peers.connected peers.addr peers.error peers.lag_blocks peers.equal
 	peers.last_sync_s peers.rtt_ms peers.clock_skew_ms peers.policy_serial

@@ -2,18 +2,16 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/json"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/netip"
-	"path/filepath"
 	runtimemetrics "runtime/metrics"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"syncagent/agent/api"
@@ -208,7 +206,7 @@ func (p *statusPage) data(sees visibility) *pageData {
 	v, counted := newPageData(status, hosts), p.counted.get(countEvery, p.count)
 	v.Names, v.Token, v.Socket = sees.names, p.Token() != "", p.Socket
 	v.Now, v.Started, v.Memory = api.UTC(time.Now()), api.UTC(p.service.started), api.ByteCount(memoryInUse())
-	v.Changes, v.Used = p.changes(sees.names), api.ByteCount(counted.bytes)
+	v.Changes, v.Used = p.changes(sees.names), api.ByteCount(cmp.Or(counted.bytes, status.GetDiskUsed()))
 	if sees.names {
 		v.Prefixes = counted.prefixes
 	}
@@ -270,7 +268,7 @@ type counted struct {
 
 // count counts as much as can be read: an agent that stops cannot, and there is an alarm for all else.
 func (p *statusPage) count() counted {
-	c := counted{bytes: diskUsed(p.DataDir)}
+	c := counted{bytes: p.service.dirSize.Bytes(p.DataDir)}
 	snap, err := p.service.Store.Snapshot()
 	if err != nil {
 		return c
@@ -295,21 +293,4 @@ func (p *statusPage) count() counted {
 		c.prefixes = append(c.prefixes, pagePrefix{Prefix: "others", Count: rest})
 	}
 	return c
-}
-
-// diskUsed is what a directory takes on its disk: the store's files are made larger than what is in them. What cannot
-// be looked at does not count.
-func diskUsed(dir string) (bytes uint64) {
-	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return nil //nolint:nilerr // it has gone, or is somebody else's
-		}
-		if info, err := d.Info(); err == nil {
-			if s, ok := info.Sys().(*syscall.Stat_t); ok {
-				bytes += uint64(s.Blocks) * 512
-			}
-		}
-		return nil
-	})
-	return bytes
 }

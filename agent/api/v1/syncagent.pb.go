@@ -3316,7 +3316,9 @@ type StatusResponse struct {
 	PolicySerial uint64 `protobuf:"varint,15,opt,name=policy_serial,json=policySerial,proto3" json:"policy_serial,omitempty"`
 	PolicyHash   string `protobuf:"bytes,16,opt,name=policy_hash,json=policyHash,proto3" json:"policy_hash,omitempty"`
 	// Bytes.
-	DiskFree uint64     `protobuf:"varint,17,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
+	DiskFree uint64 `protobuf:"varint,17,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
+	// Bytes that data_dir takes on its disk. 0: not known.
+	DiskUsed uint64     `protobuf:"varint,50,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"`
 	Alarms   []*Alarm   `protobuf:"bytes,18,rep,name=alarms,proto3" json:"alarms,omitempty"`
 	Peers    []*Peer    `protobuf:"bytes,19,rep,name=peers,proto3" json:"peers,omitempty"`
 	Mirrors  []*Mirror  `protobuf:"bytes,20,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
@@ -3480,6 +3482,13 @@ func (x *StatusResponse) GetPolicyHash() string {
 func (x *StatusResponse) GetDiskFree() uint64 {
 	if x != nil {
 		return x.DiskFree
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetDiskUsed() uint64 {
+	if x != nil {
+		return x.DiskUsed
 	}
 	return 0
 }
@@ -10612,7 +10621,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12)\n" +
 	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x0f\n" +
-	"\rStatusRequest\"\xa3\a\n" +
+	"\rStatusRequest\"\xc0\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -10633,7 +10642,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rpolicy_serial\x18\x0f \x01(\x04R\fpolicySerial\x12\x1f\n" +
 	"\vpolicy_hash\x18\x10 \x01(\tR\n" +
 	"policyHash\x12\x1b\n" +
-	"\tdisk_free\x18\x11 \x01(\x04R\bdiskFree\x12+\n" +
+	"\tdisk_free\x18\x11 \x01(\x04R\bdiskFree\x12\x1b\n" +
+	"\tdisk_used\x182 \x01(\x04R\bdiskUsed\x12+\n" +
 	"\x06alarms\x18\x12 \x03(\v2\x13.syncagent.v1.AlarmR\x06alarms\x12(\n" +
 	"\x05peers\x18\x13 \x03(\v2\x12.syncagent.v1.PeerR\x05peers\x12.\n" +
 	"\amirrors\x18\x14 \x03(\v2\x14.syncagent.v1.MirrorR\amirrors\x121\n" +

@@ -26,7 +26,11 @@ is only useful before you retire a host.
 
 Each agent compacts the writes that were made through it. All hosts then delete the old data.
 Versions that this agent may still show as history (store.history) stay. The command prints how
-much it frees; with --dry-run it only prints that.`,
+much it frees; with --dry-run it only prints that. These figures leave out the values;
+syncagent status has the size of the data directory.
+
+The files of the store may not shrink at once. To rewrite them, run syncagent doctor --scrub and
+restart the agent.`,
 		RunE: cli.RunWith(env, runCompact, &o),
 	}
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would be dropped, but change nothing")
@@ -43,7 +47,7 @@ func runCompact(ctx context.Context, env *cli.Env, _ []string, o compactOptions)
 		return err
 	}
 	if h := r.GetOwnHistory(); !env.JSON() {
-		fmt.Fprintf(env.Stdout, "%s of the writes made here can be freed, %s are in use\n",
+		fmt.Fprintf(env.Stdout, "%s of the writes made here can be freed, %s are in use, both without their values\n",
 			cli.ByteCount(h.GetBytes()-h.GetNeededBytes()), cli.ByteCount(h.GetNeededBytes()))
 	}
 	if !o.dryRun {

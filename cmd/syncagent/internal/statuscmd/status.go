@@ -107,7 +107,7 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 		add("view", "%s", s.GetViewDigest())
 		add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
 	}
-	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
+	add("disk", "%s", diskLine(s))
 	if internals {
 		add("network", "%s", s.GetNetwork())
 	}
@@ -251,9 +251,17 @@ func triggerLine(t *apiv1.Trigger) string {
 	return line
 }
 
+func diskLine(s *apiv1.StatusResponse) string {
+	line := api.ByteCount(s.GetDiskFree()) + " free"
+	if s.GetDiskUsed() > 0 { // an earlier agent does not say it
+		line += ", data_dir takes " + api.ByteCount(s.GetDiskUsed())
+	}
+	return line
+}
+
 // historyLine says how large the history that this agent wrote is, and when it goes.
 func historyLine(h *apiv1.OwnHistory) string {
-	line := cli.ByteCount(h.GetBytes()) + " of writes made here, " + cli.ByteCount(h.GetNeededBytes()) + " in use"
+	line := cli.ByteCount(h.GetBytes()) + " of writes made here, " + cli.ByteCount(h.GetNeededBytes()) + " in use, both without their values"
 	switch {
 	case h.GetStays() != "":
 		return line + "; " + h.GetStays()
