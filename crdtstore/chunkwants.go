@@ -68,6 +68,9 @@ func (s *Store) TakeChunk(_ context.Context, from record.PublicKey, want record.
 	if tags, ok := s.loop.Wants.LacksChunk(want); !ok || !s.Policy().MayRead(s.self, tags) {
 		return nil
 	}
+	if s.loop.CheckRoom() != nil { // the chunks that are on their way from many peers could use up the reserve
+		return nil //nolint:nilerr // the peer is not at fault, and the chunk stays wanted
+	}
 	return s.storeChunk(ref, a.Entry)
 }
 

@@ -74,6 +74,10 @@ func (n *Snapshot) mayLack(p past, then *view.Slot, newer []*view.Slot) (bool, e
 	if err != nil || !recorded || len(hidden) != 8 {
 		return false, err
 	}
-	late := int64(binary.BigEndian.Uint64(hidden)) - next.HLC.Milli()
+	shownUntil := int64(binary.BigEndian.Uint64(hidden))
+	if shownUntil < p.at { // it was kept for a stopped change, and the version that replaced it is gone
+		return true, nil
+	}
+	late := shownUntil - next.HLC.Milli()
 	return late > view.DueAhead.Milliseconds(), nil
 }

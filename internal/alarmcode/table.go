@@ -102,9 +102,9 @@ var (
 	})
 	TLSEnds = define(Kind{
 		Code:  "tls-ends",
-		Means: "a certificate of the API over TLS expires within two weeks, or has expired",
+		Means: "a certificate of the API over TLS, or of one of its clients, expires within two weeks, or has expired",
 		Hint: "make a new one (syncagent cert server --renew --dir DIR; for `client_ca`: syncagent cert ca); the agent uses it without " +
-			"a restart",
+			"a restart. For a client: syncagent cert client NAME --renew, then restart the client",
 	})
 	CertificateEnds = define(Kind{
 		Code: "certificate-ends", Urgency: lastDay, Spreads: true, OwnRule: true,
@@ -149,8 +149,8 @@ var (
 	})
 	DiskFull = define(Kind{
 		Code: "disk-full", Urgency: refusesWrites,
-		Means: "less than store.min_free is left: the agent refuses writes and data from other agents",
-		Hint:  "free space on the disk of data_dir, or lower store.min_free",
+		Means: "less than store.min_free is left: the agent refuses puts and large values, and below half of it all data from other agents",
+		Hint:  "free space on the disk of data_dir, or lower store.min_free; if data_dir is large, syncagent history / shows who writes much",
 	})
 	NotStored = define(Kind{
 		Code: "not-stored", Urgency: refusesWrites, OwnRule: true,

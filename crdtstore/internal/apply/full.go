@@ -5,16 +5,45 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"syscall"
 	"time"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 )
 
-// On a full disk the store refuses everything from outside: local writes, and the blocks and entries of others. It
-// continues to commit what follows from the rows it has, as long as there is room. Reading needs none.
+// As the disk fills, the store refuses more and more from outside. Bulk stops first, so that one host's dumps keep no certificate out,
+// and what frees space still arrives. The store continues to commit what follows from the rows it has, as long as there is room. Reading
+// needs none.
+
+// fullness says what the store refuses. Each degree includes those before it.
+type fullness int
+
+const (
+	notFull      fullness = iota
+	inReserve             // less than MinFree is left: chunks of large values, and local writes other than deletes
+	belowHalf             // less than half of it: the blocks and entries of others
+	withoutSpace          // local deletes
+)
+
+const (
+	// deleteSpace is enough bytes for a turn of deletes, and half of the least store.min_free.
+	deleteSpace = 8 << 20
+	// fullLook is how often a store looks at a full disk, and updates the figures in its alarm.
+	fullLook = 5 * time.Second
+)
+
+// refuses reports whether a local write is refused.
+func (f fullness) refuses(w *Write) bool {
+	if f == notFull {
+		return false
+	}
+	puts := slices.ContainsFunc(w.made, func(e madeEntry) bool { return e.Kind != record.KindDelete })
+	return puts || f == withoutSpace
+}
 
 // errFull returns the answer to writes while the reserve of free disk is used up.
 func (l *Loop) errFull() error {
@@ -34,27 +63,60 @@ func (l *Loop) CheckRoom() error {
 	return nil
 }
 
-// diskIsFull reports whether nothing may be taken in, and raises or ends the alarm about it.
-func (l *Loop) diskIsFull() bool {
-	free, ok := disk.Free(l.Dir)
-	full := l.DB.Room() != disk.Roomy || ok && free < l.MinFree
-	if full == l.full {
-		return full
-	}
-	l.full = full
+// lookAtDisk returns what may not be taken in, and raises or ends the alarm about it.
+func (l *Loop) lookAtDisk() fullness {
+	before := l.full
+	free, known := disk.Free(l.Dir)
 	switch {
-	case !full:
-		l.Alarm(alarmcode.DiskFull, "")
-	case disk.OutOfInodes(l.Dir):
-		l.Alarm(alarmcode.DiskFull, "writes and data from other agents are refused: "+noInodes)
-	case ok && free >= max(l.MinFree, ampleSpace):
-		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: writes and data from other agents "+
-			"are refused; check quotas, permissions and the limit of open files", free>>20))
+	case l.DB.Room() != disk.Roomy:
+		l.full = withoutSpace
+	case !known || free >= l.MinFree:
+		l.full = notFull
+	case free < deleteSpace:
+		l.full = withoutSpace
+	case free < l.MinFree/2:
+		l.full = belowHalf
 	default:
-		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("free space fell to %d MiB, and %d MiB are kept in reserve: writes and data from other agents are refused; "+
-			"free some space or lower store.min_free", free>>20, l.MinFree>>20))
+		l.full = inReserve
 	}
-	return full
+	if l.full == notFull {
+		if before != notFull {
+			l.Alarm(alarmcode.DiskFull, "")
+		}
+		return notFull
+	}
+	_, now := l.Clock.Now()
+	if l.full != before || now-l.fullSaid >= fullLook {
+		l.fullSaid = now
+		l.Alarm(alarmcode.DiskFull, l.whyFull(free)+l.describeSize())
+	}
+	return l.full
+}
+
+func (l *Loop) whyFull(free uint64) string {
+	refused := "writes and data from other agents are refused"
+	if l.full == inReserve {
+		refused = fmt.Sprintf("puts on this host and large values of others are refused, and below %d MiB their small ones too", l.MinFree/2>>20)
+	}
+	switch {
+	case disk.OutOfInodes(l.Dir):
+		return refused + ": " + noInodes
+	case free >= max(l.MinFree, ampleSpace):
+		return fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: %s; check quotas, permissions and the limit of open files",
+			free>>20, refused)
+	}
+	return fmt.Sprintf("free space fell to %d MiB, and %d MiB are kept in reserve: %s; free some space or lower store.min_free",
+		free>>20, l.MinFree>>20, refused)
+}
+
+// describeSize returns the end of the alarm, which is empty while the size is not known.
+func (l *Loop) describeSize() string {
+	const mib = 1 << 20
+	size := l.dirSize.Bytes(l.Dir)
+	if size == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; data_dir takes %d MiB", (size+mib-1)/mib)
 }
 
 // ampleSpace is more bytes than any file of the store needs.
@@ -62,7 +124,7 @@ const ampleSpace = 256 << 20
 
 // refuse answers all requests while there is no room even for the store's own rows, and then waits a moment.
 func (l *Loop) refuse(ctx context.Context) {
-	l.diskIsFull()
+	l.lookAtDisk()
 	l.queue.fail(l.errFull())
 	pause.For(ctx, time.Second)
 }
@@ -84,7 +146,7 @@ func (l *Loop) awaitRoom(store func() error) error {
 		if !refused || l.ending == nil {
 			return err
 		}
-		l.diskIsFull()
+		l.lookAtDisk()
 		select {
 		case <-l.ending:
 			return err

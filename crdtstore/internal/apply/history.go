@@ -41,7 +41,7 @@ func (t *Turn) keepHistory(p *pathState, before record.Version) error {
 	if again {
 		p.result = view.Resolve(p.slots, t.rules())
 	}
-	return nil
+	return t.spareKept(p)
 }
 
 // noteHidden records that a version is shown for the last time.

@@ -260,7 +260,7 @@ func (t *Turn) entries(r *Ingest, p *Parcel) (invalid, err error) {
 }
 
 // takeWrites takes the waiting local writes.
-func (t *Turn) takeWrites(full bool) error {
+func (t *Turn) takeWrites(full fullness) error {
 	q := &t.loop.queue
 	for len(q.writes) > 0 && (t.hasRoom() || len(t.local) == 0 && len(t.foreign) == 0) {
 		req := q.writes[0]
@@ -269,7 +269,7 @@ func (t *Turn) takeWrites(full bool) error {
 			break
 		}
 		q.writes = q.writes[1:]
-		if full {
+		if full.refuses(req) {
 			req.answer(Written{Err: t.loop.errFull()})
 			continue
 		}

@@ -32,6 +32,7 @@ import (
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/dirsize"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/logburst"
 )
@@ -113,6 +114,7 @@ type Loop struct {
 	Wants    *missing.List // what to ask other agents for
 	Refusals *Refusals     // of the disk
 	Made     atomic.Int64  // bytes of own blocks; compaction resets it
+	kept     keptSet       // see Keep
 
 	// The end of the change feed, for all goroutines.
 	Recent      feed.Recent
@@ -179,9 +181,11 @@ type memory struct {
 	passedOver bool // the next local write did not fit into the turn beside foreign blocks
 
 	// The disk.
-	unsynced bool            // something was committed since the last sync
-	lastSync time.Duration   // monotonic clock at the last sync
-	full     bool            // the disk is full
+	unsynced bool          // something was committed since the last sync
+	lastSync time.Duration // monotonic clock at the last sync
+	full     fullness      // at the last look
+	fullSaid time.Duration // monotonic clock when its alarm was last updated
+	dirSize  dirsize.Meter
 	ending   <-chan struct{} // closed when Run is to end; nil outside of Run
 }
 

@@ -50,7 +50,7 @@ func (t *Turn) giveUp() {
 		return
 	}
 	l.lost.looked = t.now
-	if !t.policy.Member(l.Self) || l.full || l.Refusals.any() {
+	if !t.policy.Member(l.Self) || l.full != notFull || l.Refusals.any() {
 		return // the cause is here, and has its own alarm
 	}
 	others := slices.DeleteFunc(t.policy.Members(), func(k record.PublicKey) bool { return k == l.Self })

@@ -27,7 +27,7 @@ func (l *Loop) Run(ctx context.Context) error {
 // turns makes turns until ctx ends or one fails.
 func (l *Loop) turns(ctx context.Context) error {
 	l.ending = ctx.Done()
-	l.diskIsFull() // raises the alarm now, not with the next write
+	l.lookAtDisk() // raises the alarm now, not with the next write
 	for l.wait(ctx) == nil {
 		if l.DB.Room() == disk.NoRoom {
 			l.refuse(ctx)
@@ -71,6 +71,9 @@ func (l *Loop) idle() time.Duration {
 	ms := time.Minute.Milliseconds()
 	if l.Wants.Len() > 0 {
 		ms = giveUpIdle
+	}
+	if l.full != notFull {
+		ms = min(ms, fullLook.Milliseconds())
 	}
 	if l.unsynced {
 		_, mono := l.Clock.Now()

@@ -87,7 +87,7 @@ func (l *Loop) loadSegments(v disk.View) error {
 // an hour. On a full disk, entries with rows of their own stay there: to move them takes space.
 func (l *Loop) hasGarbage() bool {
 	g := &l.segments
-	if l.full && g.older {
+	if l.full != notFull && g.older {
 		return false
 	}
 	if g.next != nil {
@@ -95,7 +95,7 @@ func (l *Loop) hasGarbage() bool {
 	}
 	since := l.Clock.Milli() - g.passed
 	urgent := g.withdrawn || g.retired
-	due := g.stale && (l.full || since >= hour)
+	due := g.stale && (l.full != notFull || since >= hour)
 	backingOff := g.left && since < hour/60
 	return (urgent || due) && !backingOff
 }

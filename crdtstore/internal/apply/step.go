@@ -14,7 +14,7 @@ func (l *Loop) Step() error {
 	defer l.Clock.Begin()()
 	t := l.newTurn()
 	defer t.view.Close()
-	ended, err := t.collect(l.diskIsFull())
+	ended, err := t.collect(l.lookAtDisk())
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ type ended struct {
 
 // collect does steps 1 and 2 of a turn: first everything from outside, then this host's own writes. A write that was
 // too large to share the last turn has this one to itself.
-func (t *Turn) collect(full bool) (done ended, err error) {
+func (t *Turn) collect(full fullness) (done ended, err error) {
 	if t.loop.clockUnjudged() { // before any write is judged
 		return done, t.judgeClock()
 	}
@@ -66,11 +66,11 @@ func (t *Turn) collect(full bool) (done ended, err error) {
 	if err := t.rejudge(); err != nil {
 		return done, err
 	}
-	done.answers, err = t.takeAnswers(full)
+	done.answers, err = t.takeAnswers(full >= belowHalf)
 	if err != nil {
 		return done, err
 	}
-	done.ingests, err = t.takeParcels(full)
+	done.ingests, err = t.takeParcels(full >= belowHalf)
 	if err != nil {
 		return done, err
 	}

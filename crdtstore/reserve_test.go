@@ -1,0 +1,81 @@
+package crdtstore
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/record"
+)
+
+// withReserve restarts a node with a reserve of so many percent of the free space.
+func (n *testNet) withReserve(nd *node, percent uint64) *node {
+	nd.stop()
+	o := n.options(nd.name)
+	o.kv, o.chunks, o.Dir = nd.disk, nd.disk.chunks, n.t.TempDir()
+	if err := os.WriteFile(filepath.Join(o.Dir, "file"), make([]byte, 8192), 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+	free, _ := disk.Free(o.Dir)
+	o.MinFree = free / 100 * percent
+	return n.run(nd.name, o)
+}
+
+func TestReserveStopsLargeValuesFirst(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.put("/old", "1")
+	b.pull(a)
+	b = n.withReserve(b, 125)
+	dump := strings.Repeat("x", 2*record.ChunkSize)
+	a.putLarge("/dump", dump)
+	a.put("/cert", "renewed")
+	a.deletePath("/old")
+	b.pull(a)
+	b.fetchChunks(a)
+	if got := b.tree(); got != "/cert=renewed " {
+		t.Errorf("within the reserve: %.40q", got)
+	}
+	eventually(t, "the size in the alarm", func() bool {
+		n.clock.advance(day / 1000)
+		b.forgetsOld()
+		return strings.HasSuffix(b.alarmText("disk-full"), "data_dir takes 1 MiB")
+	})
+	b = n.withReserve(b, 0)
+	b.fetchChunks(a)
+	eventually(t, "the large value", func() bool { return b.get("/dump") == dump })
+}
+
+func TestReserveTakesLocalDeletesAlone(t *testing.T) {
+	t.Parallel()
+	for _, percent := range []uint64{125, 1000} {
+		n, a, _, _ := three(t, 1)
+		a.put("/old", "1")
+		a = n.withReserve(a, percent)
+		_, err := a.Write(t.Context(), []Op{{Path: "/old", Delete: true}, {Path: "/new"}})
+		if !errors.Is(err, ErrDiskFull) {
+			t.Errorf("%d %%: a put beside a delete: %v", percent, err)
+		}
+		a.deletePath("/old")
+		if got := a.tree(); got != "" {
+			t.Errorf("%d %%: %q is left", percent, got)
+		}
+	}
+}
+
+func TestLastHalfOfTheReserveTakesNothingOfOthers(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	b = n.withReserve(b, 1000)
+	a.put("/cert", "renewed")
+	err := a.Missing(t.Context(), nil, b.self, func(p record.Parcel) error {
+		_, err := b.Ingest(t.Context(), a.self, []record.Parcel{p})
+		return err
+	})
+	if !errors.Is(err, ErrDiskFull) {
+		t.Errorf("sync: %v", err)
+	}
+}
