@@ -139,3 +139,10 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is full within a day"
           description: "Writes stop when store.min_free is reached."
+      - alert: SyncagentCommandsLoop
+        expr: rate(syncagent_trigger_runs_total[5m]) > 0.5
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has run more than 30 commands a minute for half an hour"
+          description: "Commands may feed each other by writing values. syncagent history / shows what was written last, and by whom."

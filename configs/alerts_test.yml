@@ -83,3 +83,15 @@ tests:
       - expr: count by (severity) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{severity="warning"}', value: 1}]
+
+  - name: commands that feed each other give a warning, and a burst or a busy balancer does not
+    interval: 1m
+    input_series:
+      - {series: 'syncagent_trigger_runs_total{instance="a"}', values: '0+60x60'}
+      - {series: 'syncagent_trigger_runs_total{instance="b"}', values: '0+10x60'}
+      - {series: 'syncagent_trigger_runs_total{instance="c"}', values: '0x40 0+120x20'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="SyncagentCommandsLoop", instance="a"}', value: 1}
