@@ -89,10 +89,10 @@ func (s *Set) updateAlarms() {
 	s.services.endSilent(time.Now())
 	now := alarmsOf(s.states(), s.raised, time.Now())
 	for _, code := range slices.Concat(faultCodes, []string{alarmcode.MirrorGone, alarmcode.MirrorStalled}) {
-		s.o.Alarms.Replace(code, now[code])
+		s.o.Alarms.Replace(code, s.keeper.addDeadlines(code, now[code]))
 	}
 	for _, code := range stateAlarms {
-		s.o.Alarms.ReplaceFor(now[causesKey], code, now[code])
+		s.o.Alarms.ReplaceFor(now[causesKey], code, s.keeper.addDeadlines(code, now[code]))
 	}
 	s.raised = now
 }

@@ -170,7 +170,7 @@ func TestAlarmGivesTheAdviceForItsCause(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := &Set{o: Options{Alarms: alarm.New(quiet())}, services: services, now: &group{}}
+	set := &Set{o: Options{Alarms: alarm.New(quiet())}, services: services, now: &group{}, keeper: newKeeperBench(t).keeper}
 	for _, c := range []struct{ state, cause, want, not string }{
 		{"held", cause.Removals, "syncagent restore", "acl revert"},
 		{"syncing", "", "syncagent restore", "acl revert"},

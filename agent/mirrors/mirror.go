@@ -39,6 +39,7 @@ type Mirror struct {
 	commands    uint32 // that test a change, see commandsOf
 	times       commandTimes
 	shareOutput bool
+	guarded     bool      // a change can wait or be refused
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
 	source      *Source   // nil: its values come from something else
@@ -150,6 +151,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
 		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "",
 	}
+	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
 		o.Recheck, o.NoWatch = s.poll, true

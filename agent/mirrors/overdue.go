@@ -228,17 +228,22 @@ func (w *waits) save(now time.Time) {
 	w.saved, w.failing = lasting, err != nil
 }
 
-// updateOverdue raises and clears the alarm about waits that take too long.
+// updateOverdue raises and clears the alarm about waits that take too long. The keeper gets the same states.
 func (s *Set) updateOverdue() {
 	states := s.services.states(nil)
 	for _, one := range s.current().list {
 		now := one.state()
 		if one.stalled() == "" { // else its journal may not answer
-			now.waiting = one.valuesOf(one.Waiting())
+			now.changes = one.changes(one.Waiting(), nil)
 		}
+		if one.template != nil {
+			now.uses = one.template.UsedPaths()
+		}
+		now.guarded = one.guarded
 		states = append(states, now)
 	}
 	now := s.o.Store.AgentTime()
+	s.keeper.look(states, now)
 	messages := s.waits.overdue(states, now)
 	s.waits.save(now)
 	for _, a := range s.o.Alarms.List() {
@@ -255,7 +260,7 @@ func (s *Set) updateOverdue() {
 		}
 	default: // a rollout may have ended while this host was off
 	}
-	s.o.Alarms.Replace(alarmcode.MirrorOverdue, messages)
+	s.o.Alarms.Replace(alarmcode.MirrorOverdue, s.keeper.addDeadlines(alarmcode.MirrorOverdue, messages))
 }
 
 // explainsWait reports whether an alarm of a mirror says why it waits, so that a second one would add nothing.

@@ -140,9 +140,13 @@ type lastGood struct {
 	known  bool
 }
 
-// lastGood returns that of a mirror with waves.
+// maxBehind bounds lastGood for a mirror without waves, so that the reports of a service stay small. No other host asks for its state.
+const maxBehind = 1000
+
+// lastGood returns that of a mirror whose changes can wait or be refused.
 func (one *Mirror) lastGood() (g lastGood) {
-	if steps, _ := one.Waves(); len(steps) == 0 {
+	steps, _ := one.Waves()
+	if len(steps) == 0 && !one.guarded {
 		return g
 	}
 	if one.template != nil {
@@ -153,6 +157,9 @@ func (one *Mirror) lastGood() (g lastGood) {
 		return lastGood{behind: one.template.SinceGood(text), known: true}
 	}
 	good, known := one.LastGood()
+	if len(steps) == 0 && len(good) > maxBehind {
+		return g
+	}
 	for path, had := range good {
 		g.behind = append(g.behind, mirror.Planned{Path: path, Had: had})
 	}

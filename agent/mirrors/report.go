@@ -39,6 +39,9 @@ func ReportTemplate(ctx context.Context, c *client.Client, m *mirror.Mirror, sou
 func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	if c == nil {
 		one.withoutWaves("they need the agent of this host, and --server names another")
+		warning, stop := context.WithCancel(ctx)
+		defer stop()
+		go one.warnWhileUnkept(warning)
 		return one.runUnlessHung(ctx, &paths{})
 	}
 	one.prepare = prepareBy(c)

@@ -35,6 +35,7 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 	for _, one := range slices.SortedFunc(maps.Values(s.list), inOrder) {
 		now := one.state
 		now.key = one.memoryName()
+		now.uses = one.Uses
 		now.status = proto.CloneOf(now.status)
 		now.addGate(one.gate)
 		now.status.Name, now.status.Service = one.shownAs, ""

@@ -71,6 +71,7 @@ type Set struct {
 	services *services
 	silence  *silence
 	waits    *waits
+	keeper   *keeper
 	rollouts rolloutWatch
 	round    *trigger.Round
 	replaced pause.Signal // there is a next group
@@ -95,6 +96,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
+	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
@@ -189,6 +191,7 @@ func (s *Set) titles() (titles []string) {
 func (s *Set) Run(ctx context.Context) error {
 	defer s.sayStops(ctx)
 	defer s.silence.contacts.save()
+	defer func() { s.keeper.close(s.o.Store.AgentTime()) }()
 	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })

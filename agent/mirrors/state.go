@@ -41,6 +41,10 @@ type state struct {
 	gate  *gateState  // nil: its changes do not wait for other hosts
 	gone  time.Time   // since when its service does not run; zero: it runs
 	files []fileState // for each path that the caller has asked about
+
+	// And these for its keeper.
+	guarded bool     // see Mirror.guarded; false: not known
+	uses    []string // the paths and prefixes that its template reads
 }
 
 // changes are the values that the files of a mirror lack.
