@@ -156,7 +156,8 @@ type TLSConfig struct {
 
 // StoreConfig sizes the store.
 type StoreConfig struct {
-	// The agent refuses writes while the disk of data_dir has less free space than this. Reads and mirrors continue.
+	// With less free space than this on the disk of data_dir, the agent refuses puts, and fetches no large values. Below half of it,
+	// it takes no data from other hosts. Reads, local deletes and mirrors continue.
 	MinFree Size `yaml:"min_free" default:"256MiB"`
 	// How long replaced and deleted values can be brought back, at least 7d. If a value changes more often than every half minute,
 	// the last one of each half minute is kept. Each takes disk space like a current value, on every host that may read it.
