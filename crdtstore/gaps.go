@@ -45,7 +45,25 @@ func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
 	if n.unsynced {
 		return n.gapsOfNewAgent(q)
 	}
-	c := gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, except: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
+	c, err := n.countGaps(ctx, q)
+	return c.gaps, err
+}
+
+// maxWithoutRoom bounds the result of WithoutRoom.
+const maxWithoutRoom = 1000
+
+// WithoutRoom names up to 1,000 of the paths in Gaps.NotArrived while the disk is too full for large values. Their entries are here,
+// so they can be deleted, which waiting would never achieve.
+func (n *Snapshot) WithoutRoom(ctx context.Context, q GapQuery) ([]string, error) {
+	if n.unsynced || n.s.loop.CheckRoom() == nil {
+		return nil, nil
+	}
+	c, err := n.countGaps(ctx, q)
+	return c.named, err
+}
+
+func (n *Snapshot) countGaps(ctx context.Context, q GapQuery) (*gapCounter, error) {
+	c := &gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, except: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
 	c.rules = n.lookupRules(&c.failed)
 	c.gaps.HistoryGone = !q.Since.IsZero() && n.compactedSince(q.Since).forgotDeletes(n.s.loop.Deletes)
 	for _, prefix := range q.Prefixes {
@@ -62,7 +80,7 @@ func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
 	}
 	paths, few, err := n.pathsInDoubt(q)
 	if err != nil {
-		return Gaps{}, err
+		return c, err
 	}
 	if !few {
 		err = c.scan(ctx, nil)
@@ -70,7 +88,7 @@ func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
 	for i := 0; i < len(paths) && err == nil; i++ {
 		err = c.scan(ctx, paths[i][:])
 	}
-	return c.gaps, err
+	return c, err
 }
 
 // pathsInDoubt returns the paths that may be gaps of a list, each once. It returns false if they are many, or cannot be named.
@@ -125,6 +143,7 @@ type gapCounter struct {
 	rules      *view.Rules
 	failed     error // of rules
 	gaps       Gaps
+	named      []string // see WithoutRoom
 }
 
 // scan counts the gaps among the paths whose keys begin with some bytes.
@@ -182,21 +201,33 @@ func (c *gapCounter) add(latest *view.Slot) error {
 		}
 		return err
 	case NotArrived:
-		return c.addAwaited(latest.PathKey())
+		return c.addAwaited(latest)
 	}
 	return nil
 }
 
-func (c *gapCounter) addAwaited(path record.Tag) error {
-	shown, err := c.n.next(path)
+func (c *gapCounter) addAwaited(latest *view.Slot) error {
+	shown, err := c.n.next(latest.PathKey())
 	ended := shown == nil
 	if err == nil && !ended {
 		ended, err = c.n.ended(shown)
 	}
 	if ended {
 		c.gaps.NotArrived++
+		c.name(latest)
 	} else {
 		c.gaps.Outdated++
 	}
 	return err
+}
+
+// name notes the path of a slot, if its entry can be read.
+func (c *gapCounter) name(s *view.Slot) {
+	if !s.Has() || len(c.named) >= maxWithoutRoom {
+		return
+	}
+	err := s.Load(c.n.read)
+	if err == nil && s.Known {
+		c.named = append(c.named, strings.Clone(s.Path))
+	}
 }

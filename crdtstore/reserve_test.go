@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,5 +78,25 @@ func TestLastHalfOfTheReserveTakesNothingOfOthers(t *testing.T) {
 	})
 	if !errors.Is(err, ErrDiskFull) {
 		t.Errorf("sync: %v", err)
+	}
+}
+
+func TestValueWithoutRoomIsNamedAndDeleted(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	b = n.withReserve(b, 125)
+	dump := strings.Repeat("x", 2*record.ChunkSize)
+	a.putLarge("/backup/1", dump, "/other", dump)
+	b.pull(a)
+	snap := b.snapshot()
+	defer snap.Close()
+	named, err := snap.WithoutRoom(t.Context(), GapQuery{Prefixes: []string{"/backup"}})
+	if err != nil || !slices.Equal(named, []string{"/backup/1"}) {
+		t.Errorf("without room: %q, %v", named, err)
+	}
+	b.write(Op{Path: "/backup/1", Delete: true, MustExist: true})
+	a.pull(b)
+	if a.get("/backup/1") != "-" {
+		t.Error("the writer still shows it")
 	}
 }

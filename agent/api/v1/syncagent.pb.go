@@ -2826,7 +2826,9 @@ type Gaps struct {
 	// Paths whose newest version was given up, and has a retired author. The list counts as complete without these versions.
 	Lost int64 `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
 	// This agent is new and has not finished its first sync, so any path may be missing. not_arrived is then at least 1.
-	NotSynced     bool `protobuf:"varint,7,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
+	NotSynced bool `protobuf:"varint,7,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
+	// With names, while the disk is too full for large values: up to 1,000 of the paths in not_arrived.
+	WithoutRoom   []string `protobuf:"bytes,11,rep,name=without_room,json=withoutRoom,proto3" json:"without_room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2915,6 +2917,13 @@ func (x *Gaps) GetNotSynced() bool {
 		return x.NotSynced
 	}
 	return false
+}
+
+func (x *Gaps) GetWithoutRoom() []string {
+	if x != nil {
+		return x.WithoutRoom
+	}
+	return nil
 }
 
 type ListResponse struct {
@@ -10588,7 +10597,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
 	"\n" +
 	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
-	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xee\x01\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\x91\x02\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
@@ -10600,7 +10609,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04lost\x18\n" +
 	" \x01(\x03R\x04lost\x12\x1d\n" +
 	"\n" +
-	"not_synced\x18\a \x01(\bR\tnotSynced\"}\n" +
+	"not_synced\x18\a \x01(\bR\tnotSynced\x12!\n" +
+	"\fwithout_room\x18\v \x03(\tR\vwithoutRoom\"}\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +

@@ -28,6 +28,13 @@ type lookups interface {
 	Gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error)
 }
 
+// fullDisks is a Snapshot that can name the values for which its disk has no room.
+type fullDisks interface {
+	WithoutRoom(ctx context.Context, q crdtstore.GapQuery) ([]string, error)
+}
+
+var _ fullDisks = (*crdtstore.Snapshot)(nil)
+
 // patienceOf returns the patience of a call. It leaves a caller in haste half of its time, for the answer.
 func patienceOf(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
@@ -174,6 +181,11 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
 		Lost:      found.Lost,
 		NotSynced: found.NotSynced,
+	}
+	store, canName := b.Snapshot.(fullDisks)
+	if canName && err == nil && found.NotArrived > 0 && r.GetNames() {
+		out.WithoutRoom, err = store.WithoutRoom(ctx, q)
+		out.WithoutRoom = slices.DeleteFunc(out.WithoutRoom, b.hidden)
 	}
 	if found.NotReadable > 0 {
 		out.Readers = s.hostsWith(ctx, toRead, b.Prefix)

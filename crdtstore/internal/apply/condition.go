@@ -73,6 +73,8 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 	switch {
 	case !namesVersion && !shownValue.IsZero(): // an older value is here: a delete has work to do, and the path is not free
 		return op.check(shownValue)
+	case op.Delete && op.IfVersion == nil && why == view.NotArrived && latest.Lacking && t.loop.full != notFull: // its chunks will not come
+		return nil
 	case op.Mirrored && inFlight, !op.Mirrored && namesVersion && !op.IfVersion.Matches(latest.Version):
 		return fmt.Errorf("%s: %w: it has another version, and %s", op.Path, ErrPrecondition, why)
 	}

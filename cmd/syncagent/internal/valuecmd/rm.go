@@ -184,7 +184,13 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 func listTree(ctx context.Context, env *cli.Env, prefix string, paths *writer.Spool) error {
 	bar := env.NewProgress("listing", "paths")
 	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
-	judge := func(gaps *apiv1.Gaps) error { return writer.CannotDelete(prefix, gaps) }
+	judge := func(gaps *apiv1.Gaps) error {
+		for _, path := range gaps.GetWithoutRoom() { // a delete needs only the name
+			paths.Add(path)
+			gaps.NotArrived--
+		}
+		return writer.CannotDelete(prefix, gaps)
+	}
 	_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		bar.Step()
 		paths.Add(e.GetPath())
