@@ -274,7 +274,7 @@ func (r *running) openNode() error {
 		Key: a.key, Network: a.network, Name: c.AgentName(), Version: a.options.Version,
 		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, PeersFile: c.PeersFile(),
 		PeerBytes: int64(c.Limits.PeerBytes), FirstSync: r.firstSync,
-		Log: a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.Set,
+		Log: a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.SetOfNetwork,
 		// Members ask while Run serves, when mirrors is set.
 		Progress: func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress {
 			return r.responder().Progress(asker, of, want)

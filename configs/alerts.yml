@@ -18,7 +18,7 @@ groups:
       - alert: SyncagentAlarm
         # Generated: urgent on one host
         expr: >-
-          (syncagent_alarm{code=~"old-version|disk-full|disk-hangs|clock-off|identity-reused|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
+          (syncagent_alarm{code=~"old-version|disk-full|disk-hangs|clock-off|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
             or syncagent_alarm{code="not-stored"} > 0 unless on (instance) syncagent_alarm{code="disk-full"})
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
@@ -29,7 +29,7 @@ groups:
       - alert: SyncagentAlarm
         # Generated: alarms with another alert
         expr: >-
-          syncagent_alarm{code!~"isolated|old-version|disk-full|not-stored|disk-hangs|clock-off|identity-reused|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
+          syncagent_alarm{code!~"isolated|old-version|disk-full|not-stored|disk-hangs|clock-off|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
         labels: {severity: warning}
@@ -38,7 +38,7 @@ groups:
       # Alarms that many hosts raise for one cause.
       - alert: SyncagentAlarm
         # Generated: urgent on many hosts
-        expr: count by (job, code) (syncagent_alarm{code=~"revocation-lost|certificate-faulty|certificate-names|invalid-data|fork"} > 0)
+        expr: count by (job, code) (syncagent_alarm{code=~"revocation-lost|certificate-faulty|certificate-names|invalid-data|fork|identity-reused"} > 0)
         for: 2m
         labels: {severity: page}
         annotations:
@@ -98,6 +98,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connected peer"
           description: "It reads, writes and mirrors with what it has, but nothing replicates. syncagent doctor there names addresses that do not answer. If all answer, the network may drop large packets: lower the MTU."
+      # Hosts that reach each other, however indirectly, have the same number. A host that is alone has the alert above.
+      - alert: SyncagentSplit
+        expr: >-
+          count by (job, network_id) (count_values by (job, network_id) ("partition",
+            syncagent_partition and on (job, instance) syncagent_peers_connected > 0
+            unless on (job, instance) syncagent_alarm{code=~"isolated|no-policy|no-member|refused|invitation"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the network is split into {{ $value }} parts that do not reach each other"
+          description: "A change stays in the part where it was made. The hosts of one part have the same syncagent_partition, and syncagent hosts there shows the others as away. Check firewalls, uplinks and bootstrap hosts."
       - alert: SyncagentBehind
         expr: >-
           max without (peer) (min_over_time(syncagent_peer_lag_blocks[10m])) > 0

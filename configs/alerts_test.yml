@@ -63,6 +63,28 @@ tests:
           - {labels: '{alertname="SyncagentAlarm", severity="warning", instance="a"}', value: 2}
           - {labels: '{alertname="SyncagentAlarm", severity="warning", instance="b"}', value: 2}
 
+  - name: large halves are a split; a star, a host that is alone, another network and a short cut are none
+    interval: 1m
+    input_series:
+      - {series: 'syncagent_partition{instance="a",network_id="split"}', values: '281474976710654x20'}
+      - {series: 'syncagent_peers_connected{instance="a"}', values: '49x20'}
+      - {series: 'syncagent_partition{instance="b",network_id="split"}', values: '281474976710655x20'}
+      - {series: 'syncagent_peers_connected{instance="b"}', values: '49x20'}
+      - {series: 'syncagent_partition{instance="hub",network_id="star"}', values: '7x20'}
+      - {series: 'syncagent_peers_connected{instance="hub"}', values: '50x20'}
+      - {series: 'syncagent_partition{instance="shop",network_id="star"}', values: '7x20'}
+      - {series: 'syncagent_peers_connected{instance="shop"}', values: '1x20'}
+      - {series: 'syncagent_partition{instance="alone",network_id="star"}', values: '9x20'}
+      - {series: 'syncagent_peers_connected{instance="alone"}', values: '0x20'}
+      - {series: 'syncagent_partition{instance="c",network_id="healed"}', values: '1x20'}
+      - {series: 'syncagent_peers_connected{instance="c"}', values: '2x20'}
+      - {series: 'syncagent_partition{instance="d",network_id="healed"}', values: '2x8 1x20'}
+      - {series: 'syncagent_peers_connected{instance="d"}', values: '2x20'}
+    promql_expr_test:
+      - expr: count by (alertname, network_id) (max_over_time(ALERTS{alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SyncagentSplit", network_id="split"}', value: 1}]
+
   - name: a clock that is a year ahead pages once
     interval: 1m
     input_series:

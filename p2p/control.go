@@ -67,6 +67,8 @@ func (n *Node) control(ctx context.Context, s *session) error {
 	}
 	f.Queue(codec.FrameHeld, held)
 	f.Queue(codec.FrameEarly, nil)
+	f.Queue(codec.FrameRun, n.runs.id().Encode())
+	f.Queue(codec.FrameLowest, n.partition.current().Encode())
 	f.Queue(codec.FrameDigest, n.syncer.digestNote(!s.further).Encode())
 	if err := f.Write(codec.FrameTexts, sent.texts[:]); err != nil {
 		return err
@@ -86,6 +88,8 @@ func (n *Node) control(ctx context.Context, s *session) error {
 			err = n.sendHint(s, f, &sent)
 		case <-s.hearSignal:
 			err = n.askToHear(s, f)
+		case <-s.lowestSignal:
+			err = f.Write(codec.FrameLowest, n.partition.current().Encode())
 		case <-s.arrivingSignal:
 			err = f.Write(codec.FrameArriving)
 		case <-s.records.ready:
@@ -151,6 +155,10 @@ func (n *Node) readControl(s *session, f *codec.Conn) error {
 			}
 			s.noteTime(p.Milli)
 			s.noteAnswer(p, last.Digest)
+		case codec.FrameOtherRun:
+			if err := n.runs.noteAnswer(s.key, payload); err != nil {
+				return err
+			}
 		case codec.FrameDigest:
 			last, err = n.syncer.noteDigest(s, payload)
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"syncagent/crdtstore/record"
 	"syncagent/p2p/limits"
 )
 
@@ -51,4 +52,12 @@ func (c *counters) register(r prometheus.Registerer, connected func() float64) {
 		Help: "Members connected now."}, connected)
 	register.NewCounterFunc(prometheus.CounterOpts{Namespace: "syncagent", Name: "peer_received_bytes_total",
 		Help: "Bytes of frames and gossip messages from peers."}, func() float64 { return float64(c.received.Load()) })
+}
+
+// registerPartition registers the name of this host's part. One job of Prometheus may have several networks, so a label tells them apart.
+func registerPartition(r prometheus.Registerer, network record.NetworkID, p *partition) {
+	promauto.With(r).NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "syncagent", Name: "partition", ConstLabels: prometheus.Labels{"network_id": network.String()},
+		Help: "A number that is equal on all hosts that reach each other, directly or through others.",
+	}, func() float64 { return float64(p.current().Key) })
 }

@@ -149,6 +149,9 @@ type Node struct {
 	handshaker  *handshaker
 	dialer      *dial.Dialer
 	watch       *watch
+	partition   *partition
+	runs        *runs
+	departures  *departures
 	meter       *meter
 	addrs       *addrExchange
 	streams     *streams
@@ -209,6 +212,7 @@ func New(o Options) (*Node, error) {
 	}
 	if o.Registerer != nil {
 		n.stats.register(o.Registerer, func() float64 { return float64(len(n.sessions.members())) })
+		registerPartition(o.Registerer, o.Network, n.partition)
 	}
 	return n, nil
 }
@@ -309,7 +313,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
-		n.founder.run, n.rollCall.run, n.serveJoins,
+		n.founder.run, n.rollCall.run, n.partition.run, n.serveJoins,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

@@ -14,6 +14,7 @@ import (
 	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/internal/nethost"
@@ -72,6 +73,9 @@ func assemble(o Options, me identity) (*Node, error) {
 	}
 	n.closePeer = peerCloser(n.host.Network(), log)
 	n.watch = &watch{loaded: n.isLoaded, self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
+	n.partition = &partition{own: codec.LowestOf(me.public), sessions: sessions, wake: pause.NewSignal()}
+	n.runs = &runs{own: newRunID(), sessions: sessions, net: n.host.Network(), replica: replica, seen: map[record.PublicKey][]*sighting{}}
+	n.departures = &departures{at: map[record.PublicKey]time.Time{}}
 	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
 	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
 		replica: replica, rush: n.rush, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}

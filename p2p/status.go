@@ -31,6 +31,8 @@ type PeerStatus struct {
 	// LastArriving is when bytes last came from it that completed no frame, so that the replica could not see them yet. It moves
 	// every second while a transfer is under way on a slow line. Pings, digests and other small frames never move it.
 	LastArriving time.Time
+	// LastHeard is set for a member that is not connected, if it was since this agent started.
+	LastHeard time.Time
 }
 
 // Peers returns all other members and all connected peers, ordered by alias.
@@ -67,9 +69,12 @@ func (n *Node) Peers() []PeerStatus {
 
 // statusOfAbsent describes a member that is not connected.
 func (n *Node) statusOfAbsent(k record.PublicKey, rights record.Rights) PeerStatus {
-	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID())}
+	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID()), LastHeard: n.departures.of(k)}
 	if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 		p.Addr = r.Addrs[0].String()
+		if p.DialError != "" && p.LastHeard.IsZero() && isPrivate(r.Addrs[0]) {
+			p.DialError += maybeElsewhere
+		}
 	}
 	if s, _ := n.routes.lookUp(k); s != nil { // it was asked something over others
 		s.mu.Lock()

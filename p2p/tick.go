@@ -19,6 +19,8 @@ func (n *Node) tickLoop(ctx context.Context) {
 	sent := n.replica.BlockDigest()
 	nextShown := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
+	nextRuns := time.Now().Add(jittered(runsAskEvery))
+	reportDoubles := n.alarm.onChange(alarmcode.IdentityReused)
 	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
 	for pause.ForBeat(ctx, hintEvery) {
 		now := time.Now()
@@ -35,8 +37,13 @@ func (n *Node) tickLoop(ctx context.Context) {
 			nextShown = now.Add(jittered(syncEvery))
 			n.hintAll(now)
 		}
+		if now.After(nextRuns) {
+			nextRuns = now.Add(jittered(runsAskEvery))
+			n.runs.ask()
+		}
 		if now.After(nextLook) {
 			nextLook = now.Add(syncEvery)
+			reportDoubles(n.runs.doubles(now))
 			n.reconcile(ctx)
 			n.listenAgain()
 			n.addrs.announce()

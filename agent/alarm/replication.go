@@ -125,6 +125,8 @@ func (g *Replication) isolation(members []p2p.PeerStatus, now time.Time) string 
 		return "this host is alone, and has reached no host under bootstrap since " + api.UTC(g.reached)
 	}
 	message := "no other member has been reached since " + api.UTC(g.reached)
+	// The member that was heard last says most. Those at other sites could never be dialled.
+	slices.SortStableFunc(members, func(a, b p2p.PeerStatus) int { return b.LastHeard.Compare(a.LastHeard) })
 	if i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return p.DialError != "" }); i >= 0 {
 		message += fmt.Sprintf("; %s: %s", nameOf(members[i]), members[i].DialError)
 	}

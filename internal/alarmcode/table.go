@@ -242,11 +242,15 @@ var (
 			"identity, or a test copy its own network: see /usr/share/doc/syncagent/docs/recovery.md",
 	})
 	IdentityReused = define(Kind{
-		Code: "identity-reused", Urgency: maybeStolen, Ends: AtRestart,
+		Code: "identity-reused", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
 		Means: "another agent has a block of this agent that is missing in this store: the store was rolled back, or two hosts use this " +
-			"identity",
+			"identity. With the subject `peers`: another member runs in two places; that alarm ends five minutes after the copy has stopped",
 		Hint: "if the disk of this host was restored, restart the agent: it has its writes back from the others; if two hosts use the " +
 			"identity, stop one, remove its identity.key, and run syncagent join there again",
+		ByCause: map[string]string{
+			cause.RunsTwice: "a host was copied with its identity.key, and --wait covers only one of the two: stop the copy and give it its own " +
+				"identity, see /usr/share/doc/syncagent/docs/recovery.md; if nobody made a copy, revoke the key",
+		},
 	})
 	APIBusy = define(Kind{
 		Code: "api-busy",

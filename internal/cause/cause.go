@@ -44,6 +44,7 @@ const (
 	Revoked    = "revoked"     // the policy revokes the key of this host
 	Retired    = "retired"     // it has retired that key
 	Unlisted   = "unlisted"    // it does not name this host
+	RunsTwice  = "runs-twice"  // it sees two agents with the identity of one member
 	WrongClock = "wrong-clock" // the clock of this host, or of its peers, is wrong
 	TimeAhead  = "time-ahead"  // the clock is right, but agent time is ahead of it
 )

@@ -29,6 +29,7 @@ type Conn struct {
 	r            *bufio.Reader
 	OnRead       func(kind byte, payload []byte) ([]byte, error) // is called with each frame that was read, and returns its payload
 	PendingHello func() error                                    // reads the peer's hello, before anything else is read; nil afterwards
+	From         string                                          // the address from which the peer has opened the stream, if it has done so directly
 
 	mu  sync.Mutex // one write at a time
 	buf []byte

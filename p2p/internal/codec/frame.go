@@ -40,6 +40,12 @@ const (
 	// stream, where earlier agents send and expect FramePeers.
 	FrameHeld byte = 9
 
+	// More frames of control streams. Earlier agents send none of them.
+	FrameLowest   byte = 60 // a Lowest, before the first digest and after each change
+	FrameRun      byte = 61 // the RunID of the sender, once
+	FrameRuns     byte = 62 // a RunsQuestion
+	FrameOtherRun byte = 63 // an answer to it
+
 	FrameVector  byte = 20 // sync streams
 	FramePull    byte = 21
 	FrameAsk     byte = 22

@@ -1,0 +1,20 @@
+package alarm
+
+import (
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
+)
+
+// SetOfNetwork is Set for the alarms of package p2p. Its identity-reused is about other hosts, and must not end the one that the store
+// raises about this host.
+func (a *Alarms) SetOfNetwork(code, message string) {
+	const subject = "peers"
+	switch {
+	case code != alarmcode.IdentityReused:
+		a.Set(code, message)
+	case message == "":
+		a.Clear(code, subject)
+	default:
+		a.RaiseFor(cause.RunsTwice, code, subject, message)
+	}
+}
