@@ -32,6 +32,7 @@ type ownNetwork struct{ *p2p.Node }
 var (
 	_ fleet.Crowd       = ownNetwork{}
 	_ fleet.Hearer      = ownNetwork{}
+	_ fleet.Absences    = ownNetwork{}
 	_ fleet.Echoer      = ownNetwork{}
 	_ fleet.AddressBook = ownNetwork{}
 )

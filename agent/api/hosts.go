@@ -24,6 +24,9 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 	if h.GetError() != "" {
 		lines = append(lines, h.GetError())
 	}
+	if advice && h.GetLastHeard() != nil {
+		lines = append(lines, "last heard "+h.GetLastHeard().AsTime().Format(time.RFC3339))
+	}
 	for _, a := range h.GetReport().GetAlarms() {
 		text := a.GetMessage()
 		if text == "" { // it is not for this caller

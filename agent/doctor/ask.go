@@ -56,7 +56,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	d.disk(s.GetDiskFree(), true)
 	d.alarms(s)
 	hosts := askHosts(ctx, client)
-	d.peers(s, answering(hosts))
+	d.peers(s, hosts)
 	d.exchange(hosts)
 	d.clocks(s.GetPeers())
 	d.mirrors(s)
@@ -142,35 +142,39 @@ func askHosts(ctx context.Context, client *client.Client) []*apiv1.Host {
 	return r.Msg.GetHosts()
 }
 
-// answering returns the keys of the hosts that the agent reaches, directly or over others.
-func answering(hosts []*apiv1.Host) (over map[string]bool) {
-	over = map[string]bool{}
+// peers checks the connections. Hosts tells which other peers answer through relays.
+func (d *diagnosis) peers(s *apiv1.StatusResponse, hosts []*apiv1.Host) {
+	asked := map[string]*apiv1.Host{}
 	for _, h := range hosts {
-		over[h.GetPeerId()] = h.GetState() != apiv1.HostState_HOST_STATE_AWAY
+		asked[h.GetPeerId()] = h
 	}
-	return over
-}
-
-// peers checks the connections. Over has the peers that answer through other hosts.
-func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	peers := s.GetPeers()
 	var away []string
-	connected, equal, why := 0, 0, ""
+	var connected, equal, relayed int
+	var why, others string
+	var latest time.Time // the error of the peer that was heard last says most: those at other sites could never be dialled
 	for _, p := range peers {
-		if p.GetConnected() {
+		h := asked[p.GetPeerId()]
+		switch {
+		case p.GetConnected():
 			connected++
 			d.connected = true
-		}
-		switch {
-		case over[p.GetPeerId()] && !p.GetConnected():
-		case !p.GetConnected():
+			if p.GetEqual() {
+				equal++
+			}
+		case h != nil && h.GetState() != apiv1.HostState_HOST_STATE_AWAY:
+			relayed++
+		default:
 			away = append(away, fleet.PeerName(p))
-			if why == "" && p.GetError() != "" {
+			heard := h.GetLastHeard().AsTime()
+			if p.GetError() != "" && heard.After(latest) {
+				latest = heard
 				why = fmt.Sprintf("; %s: %s", fleet.PeerName(p), p.GetError())
 			}
-		case p.GetEqual():
-			equal++
 		}
+	}
+	if relayed > 0 {
+		others = fmt.Sprintf("; %d more reached through relays", relayed)
 	}
 	switch {
 	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.NoPolicy }):
@@ -183,9 +187,9 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	case connected == 0:
 		d.fail("peers", "syncagent hosts --connections shows their addresses and errors", "none of %d peers is connected%s", len(peers), why)
 	case len(away) > 0:
-		d.warn("peers", "are they running? syncagent hosts --connections shows their addresses", "%d of %d connected, away: %s", connected, len(peers), strings.Join(away, ", "))
+		d.warn("peers", "are they running? syncagent hosts --connections shows their addresses", "%d of %d connected, away: %s%s", connected, len(peers), strings.Join(away, ", "), others)
 	default:
-		d.ok("peers", "%d connected, %d of them with the same blocks", connected, equal)
+		d.ok("peers", "%d connected, %d of them with the same blocks%s", connected, equal, others)
 	}
 	if n := s.GetMissingEntries(); n > 0 {
 		d.warn("entries", "they arrive when a host that has them is connected", "%d entries have not arrived yet", n)

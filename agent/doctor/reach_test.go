@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
@@ -106,8 +108,29 @@ func TestAnOpenPortWithoutAHandshakeLeadsToTheMTU(t *testing.T) {
 	d := diagnosis{identify: func(context.Context, string, string) (record.PublicKey, error) {
 		return record.PublicKey{}, context.DeadlineExceeded
 	}}
-	d.reached("web1:7424", []reached{d.greet(t.Context(), "tcp", "web1:7424", "")})
-	if f := d.findings[0]; f.Severity != SeverityFail || !strings.Contains(f.Hint, "MTU") {
-		t.Errorf("%+v", f)
+	byTCP := d.greet(t.Context(), "tcp", "web1:7424", "")
+	d.reached("web1:7424", []reached{byTCP})
+	d.reached("web1:7424", []reached{byTCP, {network: "udp"}}) // the packets of QUIC are small enough
+	for _, f := range d.findings {
+		if f.Severity != SeverityFail || !strings.Contains(f.Hint, "MTU") {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
+func TestDoctorInAShop(t *testing.T) {
+	const ok, away = apiv1.HostState_HOST_STATE_OK, apiv1.HostState_HOST_STATE_AWAY
+	for state, want := range map[apiv1.HostState]string{
+		ok:   "ok 1 connected, 0 of them with the same blocks; 1 more reached through relays",
+		away: "fail none of 2 peers is connected; hub: no answer in time",
+	} {
+		var d diagnosis
+		d.peers(&apiv1.StatusResponse{Peers: []*apiv1.Peer{
+			{PeerId: "bakery", Error: "this host has its address now"},
+			{PeerId: "hub", Connected: state == ok, Error: "no answer in time"},
+		}}, []*apiv1.Host{{PeerId: "bakery", State: state}, {PeerId: "hub", State: state, LastHeard: timestamppb.Now()}})
+		if got := d.text("peers"); !strings.HasPrefix(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }

@@ -169,6 +169,9 @@ func (s *service) status() *apiv1.StatusResponse {
 		r.PolicySerial, r.PolicyHash = p.Serial(), hashOf(p)
 		r.Notices = s.endingInvitations(p)
 	}
+	if len(r.Joining) == 0 { // these lines name the same addresses
+		r.Notices = append(r.Notices, s.cutOff()...)
+	}
 	if h := s.Store.History(); !h.Measured.IsZero() {
 		r.OwnHistory = ownHistory(h)
 	}
@@ -192,6 +195,11 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 			seen.Subject = publicName(r.Mirrors[i], i)
 		}
 		public.Alarms = append(public.Alarms, seen)
+	}
+	for _, n := range r.Notices {
+		if n.Code == noticeCutOff { // it has only addresses and their errors, as the peers do
+			public.Notices = append(public.Notices, n)
+		}
 	}
 	for i, m := range r.Mirrors {
 		public.Mirrors = append(public.Mirrors, &apiv1.Mirror{

@@ -2,10 +2,12 @@ package server
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
 	"syncagent/internal/shell"
 )
 
@@ -29,4 +31,27 @@ func (s *service) endingInvitations(p *acl.Policy) (notices []*apiv1.Alarm) {
 		})
 	}
 	return notices
+}
+
+const noticeCutOff = "cut-off"
+
+// cutOff returns a notice if this host has lost all its bootstrap hosts. It is no alarm: they may be off while all others reach each other.
+func (s *service) cutOff() []*apiv1.Alarm {
+	const named = 3
+	absences, ok := s.Options.Peers.(fleet.Absences)
+	if !ok {
+		return nil
+	}
+	lines := absences.CutOff()
+	if len(lines) == 0 {
+		return nil
+	}
+	if len(lines) > named {
+		lines = append(lines[:named], fmt.Sprintf("and %d more", len(lines)-named))
+	}
+	return []*apiv1.Alarm{{
+		Code:    noticeCutOff,
+		Message: "no bootstrap host answers, so this site may be cut off: " + strings.Join(lines, "; "),
+		Hint:    "check the uplink and these hosts; `syncagent hosts` shows which hosts still exchange changes with this one",
+	}}
 }

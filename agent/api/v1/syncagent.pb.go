@@ -4052,8 +4052,10 @@ type Peer struct {
 	Error string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
 	// It has shown, now or earlier, that its release can follow a handover of the admin keys.
 	FollowsHandovers bool `protobuf:"varint,14,opt,name=follows_handovers,json=followsHandovers,proto3" json:"follows_handovers,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Only in the output of `syncagent peers`, which also calls Hosts: it is reached through other members. Then error is empty.
+	Relayed       bool `protobuf:"varint,20,opt,name=relayed,proto3" json:"relayed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Peer) Reset() {
@@ -4180,6 +4182,13 @@ func (x *Peer) GetError() string {
 func (x *Peer) GetFollowsHandovers() bool {
 	if x != nil {
 		return x.FollowsHandovers
+	}
+	return false
+}
+
+func (x *Peer) GetRelayed() bool {
+	if x != nil {
+		return x.Relayed
 	}
 	return false
 }
@@ -7998,8 +8007,10 @@ type Host struct {
 	Stopped bool `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// As in Peer. It is also known of a host that is away.
 	FollowsHandovers bool `protobuf:"varint,11,opt,name=follows_handovers,json=followsHandovers,proto3" json:"follows_handovers,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Of a host that is away: when one of the answering hosts last heard it. Absent: none has since its own start.
+	LastHeard     *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=last_heard,json=lastHeard,proto3" json:"last_heard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Host) Reset() {
@@ -8109,6 +8120,13 @@ func (x *Host) GetFollowsHandovers() bool {
 	return false
 }
 
+func (x *Host) GetLastHeard() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastHeard
+	}
+	return nil
+}
+
 // HostReport is what an agent tells another member about itself.
 type HostReport struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8144,8 +8162,10 @@ type HostReport struct {
 	CommandsBehind []string `protobuf:"bytes,41,rep,name=commands_behind,json=commandsBehind,proto3" json:"commands_behind,omitempty"`
 	// Its mirror and template services that do not run. Only between members.
 	StoppedMirrors []*StoppedMirror `protobuf:"bytes,42,rep,name=stopped_mirrors,json=stoppedMirrors,proto3" json:"stopped_mirrors,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The members to which it has lost its connection: seconds since their last sign, by the first eight bytes of the key. Only between members.
+	LostS         map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
@@ -8307,6 +8327,13 @@ func (x *HostReport) GetCommandsBehind() []string {
 func (x *HostReport) GetStoppedMirrors() []*StoppedMirror {
 	if x != nil {
 		return x.StoppedMirrors
+	}
+	return nil
+}
+
+func (x *HostReport) GetLostS() map[uint64]uint32 {
+	if x != nil {
+		return x.LostS
 	}
 	return nil
 }
@@ -10697,7 +10724,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04hint\x18\x04 \x01(\tR\x04hint\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x16\n" +
-	"\x06prefix\x18\x06 \x01(\tR\x06prefix\"\xc9\x03\n" +
+	"\x06prefix\x18\x06 \x01(\tR\x06prefix\"\xe3\x03\n" +
 	"\x04Peer\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05alias\x18\x02 \x01(\tR\x05alias\x12\x1c\n" +
@@ -10714,7 +10741,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aversion\x18\v \x01(\tR\aversion\x12'\n" +
 	"\rclock_skew_ms\x18\f \x01(\x01H\x02R\vclockSkewMs\x88\x01\x01\x12\x14\n" +
 	"\x05error\x18\r \x01(\tR\x05error\x12+\n" +
-	"\x11follows_handovers\x18\x0e \x01(\bR\x10followsHandoversB\x0e\n" +
+	"\x11follows_handovers\x18\x0e \x01(\bR\x10followsHandovers\x12\x18\n" +
+	"\arelayed\x18\x14 \x01(\bR\arelayedB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
 	"\x0e_clock_skew_ms\"\x9c\x04\n" +
@@ -11002,7 +11030,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\bR\x04echo\"9\n" +
 	"\rHostsResponse\x12(\n" +
-	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xed\x02\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xa8\x03\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -11015,7 +11043,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
 	"\astopped\x18\n" +
 	" \x01(\bR\astopped\x12+\n" +
-	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xad\x05\n" +
+	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
+	"\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xa3\x06\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -11039,7 +11069,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"policyHash\x12!\n" +
 	"\ffiles_behind\x18( \x03(\tR\vfilesBehind\x12'\n" +
 	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\x12D\n" +
-	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\"\x96\x01\n" +
+	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12:\n" +
+	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x1a8\n" +
+	"\n" +
+	"LostSEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x96\x01\n" +
 	"\rStoppedMirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
@@ -11333,7 +11368,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 126)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -11471,16 +11506,17 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	nil,                                // 133: syncagent.v1.HistoryResponse.HostsEntry
 	(*KnownRequest_Version)(nil),       // 134: syncagent.v1.KnownRequest.Version
 	(*KnownResponse_Answer)(nil),       // 135: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 136: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 137: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 138: google.protobuf.MethodOptions
+	nil,                                // 136: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 137: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 138: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 139: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	136, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	136, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	136, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	137, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	137, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	137, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	137, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	138, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -11492,11 +11528,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	133, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
 	134, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
 	135, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	137, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	138, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	137, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	138, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	107, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -11514,21 +11550,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	136, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	137, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	136, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	137, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	137, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	136, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	138, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	137, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	136, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	137, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	98,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	97,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	93,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -11539,7 +11575,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	97,  // 60: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	12,  // 61: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	12,  // 62: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	136, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	137, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	101, // 64: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	12,  // 65: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	105, // 66: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -11549,140 +11585,142 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	33,  // 70: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	107, // 71: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	12,  // 72: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	137, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	138, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	112, // 74: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 75: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	113, // 76: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 77: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	53,  // 78: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	132, // 79: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	116, // 80: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	114, // 81: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	136, // 82: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	123, // 83: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	10,  // 84: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	117, // 85: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	123, // 86: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 87: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 88: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	129, // 89: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	127, // 90: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	123, // 91: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	123, // 92: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	121, // 93: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	123, // 94: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	119, // 95: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	120, // 96: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 97: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 98: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	123, // 99: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	123, // 100: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	122, // 101: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	123, // 102: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	128, // 103: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	126, // 104: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	124, // 105: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	123, // 106: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	122, // 107: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	124, // 108: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	123, // 109: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 110: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 111: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 112: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 113: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 114: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	132, // 115: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	136, // 116: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 117: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	136, // 118: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	136, // 119: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	138, // 120: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 121: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 122: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 123: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 124: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 125: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 126: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 127: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 128: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 129: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 130: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 131: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 132: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 133: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 134: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 135: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 136: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 137: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 138: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 139: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 140: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 141: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 142: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 143: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 144: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 145: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 146: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 147: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 148: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 149: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	118, // 150: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 151: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 152: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 153: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 154: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	130, // 155: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 156: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 157: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 158: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 159: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 160: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 161: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 162: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 163: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 164: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 165: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 166: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 167: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 168: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 169: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 170: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 171: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 172: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 173: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 174: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 175: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 176: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 177: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 178: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 179: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 180: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 181: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 182: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 183: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 184: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 185: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 186: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 187: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 188: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 189: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	125, // 190: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 191: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 192: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 193: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 194: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	131, // 195: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 196: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 197: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 198: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 199: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 200: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 201: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	162, // [162:202] is the sub-list for method output_type
-	122, // [122:162] is the sub-list for method input_type
-	121, // [121:122] is the sub-list for extension type_name
-	120, // [120:121] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	137, // 78: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	53,  // 79: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	132, // 80: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	116, // 81: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	114, // 82: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	136, // 83: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	137, // 84: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	123, // 85: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	10,  // 86: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	117, // 87: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	123, // 88: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 89: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 90: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	129, // 91: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	127, // 92: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	123, // 93: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	123, // 94: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	121, // 95: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	123, // 96: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	119, // 97: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	120, // 98: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 99: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 100: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	123, // 101: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	123, // 102: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	122, // 103: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	123, // 104: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	128, // 105: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	126, // 106: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	124, // 107: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	123, // 108: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 109: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	124, // 110: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	123, // 111: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 112: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 113: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 114: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 115: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 116: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	132, // 117: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	137, // 118: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 119: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	137, // 120: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	137, // 121: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	139, // 122: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 123: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 124: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 125: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 126: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 127: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 128: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 129: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 130: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 131: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 132: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 133: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 134: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 135: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 136: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 137: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 138: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 139: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 140: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 141: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 142: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 143: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 144: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 145: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 146: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 147: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 148: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 149: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 150: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 151: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	118, // 152: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 153: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 154: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 155: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 156: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	130, // 157: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 158: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 159: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 160: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 161: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 162: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 163: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 164: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 165: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 166: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 167: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 168: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 169: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 170: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 171: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 172: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 173: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 174: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 175: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 176: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 177: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 178: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 179: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 180: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 181: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 182: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 183: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 184: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 185: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 186: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 187: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 188: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 189: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 190: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 191: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	125, // 192: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 193: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 194: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 195: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 196: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	131, // 197: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 198: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 199: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 200: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 201: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 202: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 203: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	164, // [164:204] is the sub-list for method output_type
+	124, // [124:164] is the sub-list for method input_type
+	123, // [123:124] is the sub-list for extension type_name
+	122, // [122:123] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -11711,7 +11749,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   125,
+			NumMessages:   126,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -54,7 +54,7 @@ func SeenBy(hosts []*apiv1.Host, mayRead func(prefix string) bool) []*apiv1.Host
 	out := make([]*apiv1.Host, len(hosts))
 	for i, h := range hosts {
 		out[i] = &apiv1.Host{Name: h.Name, PeerId: h.PeerId, Version: h.Version, State: h.State, Error: h.Error, Behind: h.Behind,
-			FollowsHandovers: h.FollowsHandovers}
+			FollowsHandovers: h.FollowsHandovers, LastHeard: h.LastHeard}
 		if h.Report != nil {
 			out[i].Report = narrowed(h.Report, mayRead)
 		}
@@ -103,6 +103,8 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 // askHostsPatiently is AskHosts with more time for members on slow lines and behind relays.
 func (q *Querier) askHostsPatiently(ctx context.Context, usual time.Duration) []*apiv1.Host {
 	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
+	asked := time.Now()
+	own.Report.LostS = q.own.lost()
 	own.State = stateOfHost(own)
 	hosts := []*apiv1.Host{own}
 	p := q.own.Store.Policy()
@@ -138,6 +140,7 @@ func (q *Querier) askHostsPatiently(ctx context.Context, usual time.Duration) []
 			}
 		}
 	}
+	noteLastHeard(hosts, asked)
 	slices.SortStableFunc(hosts[1:], func(a, b *apiv1.Host) int { return cmp.Compare(a.Name, b.Name) })
 	return hosts
 }
@@ -161,6 +164,7 @@ func describe(h *apiv1.Host, answer []byte, err error, equal bool, blocks int64)
 	}
 	h.Report = narrowed(report, func(string) bool { return true })
 	h.Report.Waiting = report.GetWaiting()
+	h.Report.LostS = report.GetLostS()
 	if !equal {
 		h.Behind = max(0, blocks-report.GetBlocks())
 	}

@@ -36,6 +36,7 @@ func (o Responder) reportFor(asker record.PublicKey) *apiv1.HostReport {
 	r.Waiting, r.AskerStopped = o.Peers.Waiting(), p.Stopped(asker)
 	mirrors, _ := o.Mirrors.Status()
 	r.FilesBehind, r.CommandsBehind = mirrorsBehind(mirrors, mayRead)
+	r.LostS = o.lost()
 	r.StoppedMirrors = stoppedOf(o.Mirrors, mayRead)
 	return r
 }

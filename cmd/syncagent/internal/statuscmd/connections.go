@@ -20,6 +20,7 @@ func listConnections(ctx context.Context, env *cli.Env, long bool) error {
 	if r.GetPaused() && !env.JSON() {
 		env.Note("connections are paused; `syncagent peers resume` connects again")
 	}
+	markRelayed(ctx, env, r.GetPeers())
 	columns := func(all []string) []string {
 		if long || !env.Stdout.IsTerminal() {
 			return all
@@ -27,15 +28,38 @@ func listConnections(ctx context.Context, env *cli.Env, long bool) error {
 		return []string{all[0], all[3], all[4], all[5], all[6], all[9]}
 	}
 	cli.ShowTable(env, r.GetPeers(), cli.MessageJSON, columns([]string{"NAME", "ID", "ADDRESS", "STATE", "RTT", "SYNC", "SKEW", "POLICY", "VERSION", "PROBLEM"}),
-		func(p *apiv1.Peer) []string { return columns(peerRow(p)) })
-	unexplained := func(p *apiv1.Peer) bool { return !p.GetConnected() && p.GetError() == "" }
-	if !r.GetPaused() && !env.JSON() && slices.ContainsFunc(r.GetPeers(), unexplained) {
+		func(p *apiv1.Peer) []string { return columns(peerRow(p, env.Stdout.IsTerminal())) })
+	listedAway := func(p *apiv1.Peer) bool { return peerState(p, env.Stdout.IsTerminal()) == "away" }
+	if !r.GetPaused() && !env.JSON() && slices.ContainsFunc(r.GetPeers(), listedAway) {
 		env.Note("a host that is away may only lack a direct connection so far; `syncagent hosts` also asks through others")
 	}
 	return nil
 }
 
-func peerRow(p *apiv1.Peer) []string {
+// markRelayed marks the peers that other hosts lead to. Their failed dials are no fault.
+func markRelayed(ctx context.Context, env *cli.Env, peers []*apiv1.Peer) {
+	unconnected := map[string]*apiv1.Peer{}
+	for _, p := range peers {
+		if !p.GetConnected() {
+			unconnected[p.GetPeerId()] = p
+		}
+	}
+	if len(unconnected) == 0 || len(unconnected) == len(peers) {
+		return
+	}
+	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
+	if err != nil {
+		return // the list of connections is right without it
+	}
+	for _, h := range r.GetHosts() {
+		if p := unconnected[h.GetPeerId()]; p != nil && h.GetState() != apiv1.HostState_HOST_STATE_AWAY {
+			p.Relayed = true
+			p.Error = ""
+		}
+	}
+}
+
+func peerRow(p *apiv1.Peer, terminal bool) []string {
 	rtt, seen, skew := "-", "-", "-"
 	if p.RttMs != nil {
 		rtt = fmt.Sprintf("%.1fms", p.GetRttMs())
@@ -50,14 +74,21 @@ func peerRow(p *apiv1.Peer) []string {
 		}
 		skew = d.String()
 	}
+	problem := p.GetError()
+	if p.GetRelayed() {
+		problem = "none: it is reached through a relay"
+	}
 	return []string{
-		cli.OrDash(p.GetAlias()), p.GetPeerId(), cli.OrDash(p.GetAddr()), peerState(p), rtt, seen, skew,
-		strconv.FormatUint(p.GetPolicySerial(), 10), cli.OrDash(p.GetVersion()), p.GetError(),
+		cli.OrDash(p.GetAlias()), p.GetPeerId(), cli.OrDash(p.GetAddr()), peerState(p, terminal), rtt, seen, skew,
+		strconv.FormatUint(p.GetPolicySerial(), 10), cli.OrDash(p.GetVersion()), problem,
 	}
 }
 
-func peerState(p *apiv1.Peer) string {
+// peerState describes a connection. Scripts know a peer without one as "away", so only a terminal gets another word.
+func peerState(p *apiv1.Peer, terminal bool) string {
 	switch {
+	case p.GetRelayed() && terminal:
+		return "relayed"
 	case !p.GetConnected():
 		return "away"
 	case p.GetEqual():

@@ -55,7 +55,8 @@ A value that was deleted or has expired is done once all hosts have removed it. 
 the exit code is 3, and without the right to read it 4.
 
 With --connections, list how this agent is connected to the others: state, round trip, last sync
-and clock skew.
+and clock skew. A host that is reached only through others is "relayed". In a pipe its state is
+"away", and the last column says that it has no problem.
 
 "syncagent acl admit" adds a host, "syncagent acl retire" removes one.`,
 		RunE: cli.RunWith(env, runHosts, &o),
@@ -143,6 +144,9 @@ func hostJSON(h host) any {
 		"behind": h.GetBehind(), "reports": r != nil, "missing_entries": r.GetMissingEntries(), "entries": r.GetEntries(),
 		"mirrors": r.GetMirrors(), "policy_serial": r.GetPolicySerial(), "alarms": cli.MessagesJSON(r.GetAlarms()), "more_alarms": r.GetMoreAlarms(),
 		"invitations": append([]string{}, h.GetInvitations()...),
+	}
+	if h.GetLastHeard() != nil {
+		fields["last_heard"] = h.GetLastHeard().AsTime().Format(time.RFC3339)
 	}
 	if h.services != "" {
 		fields["services"] = h.services

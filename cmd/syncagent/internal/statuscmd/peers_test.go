@@ -59,8 +59,8 @@ func (a withPeer) Peers(context.Context, *connect.Request[apiv1.PeersRequest]) (
 	return connect.NewResponse(&apiv1.PeersResponse{Peers: []*apiv1.Peer{a.peer}}), nil
 }
 
-func TestPeersExplainsAHostThatIsAwayWithoutAProblem(t *testing.T) {
-	for peer, want := range map[*apiv1.Peer]bool{{}: true, {Connected: true}: false, {Error: "connection refused"}: false} {
+func TestPeersExplainsAHostThatIsAway(t *testing.T) {
+	for peer, want := range map[*apiv1.Peer]bool{{}: true, {Connected: true}: false, {Error: "connection refused"}: true} {
 		_, handler := apiv1connect.NewAgentHandler(withPeer{peer: peer})
 		var stderr bytes.Buffer
 		env := cli.NewEnv(t.Context(), nil, io.Discard, &stderr)
@@ -69,6 +69,34 @@ func TestPeersExplainsAHostThatIsAwayWithoutAProblem(t *testing.T) {
 		env.Agent().Close()
 		if err != nil || strings.Contains(stderr.String(), "`syncagent hosts`") != want {
 			t.Errorf("%v: %v, %q", peer, err, stderr.String())
+		}
+	}
+}
+
+// shops is an agent that reaches one shop through its hub, and not the other.
+type shops struct {
+	apiv1connect.UnimplementedFleetHandler
+}
+
+func (shops) Hosts(context.Context, *connect.Request[apiv1.HostsRequest]) (*connect.Response[apiv1.HostsResponse], error) {
+	return connect.NewResponse(&apiv1.HostsResponse{Hosts: []*apiv1.Host{
+		{PeerId: "open", State: apiv1.HostState_HOST_STATE_OK}, {PeerId: "closed", State: apiv1.HostState_HOST_STATE_AWAY},
+	}}), nil
+}
+
+func TestPeerBehindARelayHasNoProblem(t *testing.T) {
+	_, handler := apiv1connect.NewFleetHandler(shops{})
+	env := &cli.Env{Socket: clitest.Serve(t, handler)}
+	defer env.Agent().Close()
+	open, closed := &apiv1.Peer{PeerId: "open", Error: "timeout"}, &apiv1.Peer{PeerId: "closed", Error: "timeout"}
+	markRelayed(t.Context(), env, []*apiv1.Peer{{PeerId: "hub", Connected: true}, open, closed})
+	for want, row := range map[string][]string{
+		"relayed, none: it is reached through a relay": peerRow(open, true),
+		"away, none: it is reached through a relay":    peerRow(open, false),
+		"away, timeout": peerRow(closed, true),
+	} {
+		if got := row[3] + ", " + row[9]; got != want {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }

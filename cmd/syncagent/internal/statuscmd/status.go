@@ -101,7 +101,11 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 		rows = append(rows, []string{what, fmt.Sprintf(format, args...)})
 	}
 	add("policy", "%s", policy)
-	add("peers", "%d known, %d connected, %d of them with the same blocks", len(s.GetPeers()), len(connected), len(equal))
+	others := ""
+	if len(connected) > 0 && len(connected) < len(s.GetPeers()) {
+		others = "; `syncagent hosts` asks the rest through relays"
+	}
+	add("peers", "%d known, %d connected, %d of them with the same blocks%s", len(s.GetPeers()), len(connected), len(equal), others)
 	add("entries", "%s", entriesLine(s))
 	if internals {
 		add("view", "%s", s.GetViewDigest())
