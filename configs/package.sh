@@ -43,7 +43,7 @@ stage() {
 	# Not in /etc: init and join write the configuration there, and an upgrade would ask about every host's, or replace it.
 	put 644 configs/syncagent.yaml usr/share/doc/syncagent/syncagent.yaml
 	install -d "$root/etc/syncagent"
-	for f in *.md LICENSE docs/*.md docs/*.svg agent/api/v1/syncagent.proto; do # as in the source, for their links
+	for f in *.md LICENSE docs/*.md docs/*.svg docs/*.png agent/api/v1/syncagent.proto; do # as in the source, for their links
 		put 644 "$f" "usr/share/doc/syncagent/$f"
 	done
 	if [ -e "$program-licenses.txt" ]; then

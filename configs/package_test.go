@@ -62,7 +62,7 @@ func TestPackages(t *testing.T) {
 				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,
-				`/usr/share/doc/syncagent/docs/a.md\n`, `/usr/share/doc/syncagent/licenses.txt\n`) {
+				`/usr/share/doc/syncagent/docs/a.md\n`, `/usr/share/doc/syncagent/docs/a.png\n`, `/usr/share/doc/syncagent/licenses.txt\n`) {
 				if !regexp.MustCompile(row).MatchString(list) {
 					t.Errorf("no %s in\n%s", row, list)
 				}
@@ -117,6 +117,7 @@ func standInTree(t *testing.T) string {
 	files := map[string]string{
 		"bin/syncagent": "#!/bin/sh\nif [ $1 = manpage ]; then echo page >$2/syncagent.1; else echo completion; fi\n",
 		"docs/a.md":     "text",
+		"docs/a.png":    "picture",
 		"docs/a.svg":    "<svg/>",
 	}
 	for _, name := range strings.Fields("README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE bin/syncagent-licenses.txt agent/api/v1/syncagent.proto") {

@@ -8,13 +8,19 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"encoding/binary"
 	"fmt"
 	"image/png"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +28,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
@@ -96,7 +103,7 @@ func TestStatusPageInBrowser(t *testing.T) {
 	see(`id="live">live<`)
 	change("/live/change")
 	see("/live/change")
-	for _, want := range []string{"web2", "disk-full", "1 alarm", "db2", "store.min_free", "/certs/web/tls.key"} {
+	for _, want := range []string{"web2", "disk-full", "alarm on 1 host", "db2", "store.min_free", "/certs/web/tls.key"} {
 		if !strings.Contains(shown, want) || !strings.Contains(still, want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -113,33 +120,119 @@ func TestStatusPageInBrowser(t *testing.T) {
 			takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("status-%d-%s.png", width, theme)), width, theme)
 		}
 	}
-	n := newBigNetwork()
-	many := startServerWith(t, func(o *Options) { o.Peers, o.Store.(*fake.Store).InForce = n, n.policy(t) })
-	many.page.Token = s.page.Token
-	if err := chromedp.Do(browser, chromedp.Navigate(strings.Replace(many.plainServer(t), "http://", "http://x:sesame@", 1)+"/?names")); err != nil {
-		t.Fatal(err)
-	}
-	see("web20")
-	see("certs: /etc/ssl/synced: read-only file system")
-	for _, width := range []int{1280, 800, 390} {
-		takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("hosts-%d.png", width)), width, "light")
-	}
+	t.Run("100 hosts", func(t *testing.T) { lookAtManyHosts(browser, t, folder) })
+	t.Run("lost agent", func(t *testing.T) { loseAgent(browser, t, base, folder) })
 }
 
-// bigNetwork has thirty other hosts, some of which have problems. The fourth has the longest name that a policy can give.
+// awaitScript waits until an expression is true on the page.
+func awaitScript(browser context.Context, t *testing.T, expression string) {
+	t.Helper()
+	waitUntil(t, expression, func() bool {
+		time.Sleep(50 * time.Millisecond) // each question costs the browser some work
+		is, err := chromedp.Run(browser, chromedp.Evaluate[bool](expression))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return is
+	})
+}
+
+func lookAtManyHosts(browser context.Context, t *testing.T, folder string) {
+	n := newBigNetwork()
+	s := startServerWith(t, func(o *Options) { o.Name, o.Peers, o.Store.(*fake.Store).InForce = "hub1", n, n.policy(t) })
+	s.page.Token = func() string { return "sesame" }
+	if err := chromedp.Do(browser, chromedp.Navigate(strings.Replace(s.plainServer(t), "http://", "http://x:sesame@", 1)+"/?names")); err != nil {
+		t.Fatal(err)
+	}
+	awaitScript(browser, t, `live.textContent == "live" && document.title.startsWith("hub1: alarm on 32 hosts, 3 away, 1 behind")`)
+	awaitScript(browser, t, `["web99 last heard 3 days ago", "certs: /etc/ssl/synced: read-only"].every((text) => alarms.innerText.includes(text))`)
+	for _, width := range []int{1000, 800, 390} {
+		takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("hosts-%d.png", width)), width, "light")
+		awaitScript(browser, t, `alarms.getBoundingClientRect().bottom < 660`) // the first screen of a phone
+	}
+
+	const shown = `[...document.querySelectorAll(".host b, .hosts td:first-child")].filter((e) => e.checkVisibility()).map((e) => e.textContent).join()`
+	filterBy := func(words, want string) {
+		t.Helper()
+		awaitScript(browser, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input")); %s == %q`, words, shown, want))
+	}
+	awaitScript(browser, t, `alarms.querySelector("summary").click(); true`)
+	filterBy("no such host", "")
+	filterBy("web02", "web02")
+	filterBy("DISK", "web21,web21")
+	filterBy("nginx web69", "web69,web69")
+	s.service.Alarms.Raise("paused", "", "m")
+	awaitScript(browser, t, `document.title.includes("33 hosts") && alarms.querySelector("details").open && `+shown+` == "web69,web69"`)
+}
+
+// loseAgent looks at the page through a proxy, which first falls silent and then fails.
+func loseAgent(browser context.Context, t *testing.T, base, folder string) {
+	target, err := url.Parse(base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var silent, failing atomic.Bool
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if failing.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(&mutedWriter{ResponseWriter: w, silent: &silent}, r)
+	}))
+	defer proxy.Config.Close()
+	if err := chromedp.Do(browser, chromedp.Navigate(proxy.URL)); err != nil {
+		t.Fatal(err)
+	}
+	const (
+		connected = `live.textContent == "live" && document.title.includes("alarm on 1 host")`
+		lost      = `document.title == "test: no connection" && document.querySelector(".state.bad").textContent == "no connection"`
+	)
+	awaitScript(browser, t, connected)
+	silent.Store(true)
+	awaitScript(browser, t, lost)
+	silent.Store(false)
+	awaitScript(browser, t, connected)
+
+	failing.Store(true)
+	proxy.CloseClientConnections()
+	awaitScript(browser, t, lost)
+	takePicture(browser, t, filepath.Join(folder, "lost.png"), 390, "light")
+	failing.Store(false)
+	awaitScript(browser, t, connected)
+}
+
+// mutedWriter drops the rest of an answer once it finds silent set.
+type mutedWriter struct {
+	http.ResponseWriter
+	silent *atomic.Bool
+	muted  bool
+}
+
+func (w *mutedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *mutedWriter) Write(b []byte) (int, error) {
+	w.muted = w.muted || w.silent.Load()
+	if w.muted {
+		return len(b), nil
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// bigNetwork has 99 other hosts, some of which have problems. The fourth has the longest name that a policy can give.
 type bigNetwork struct {
 	fake.Network
 	keys  []record.PublicKey
 	names []string
+	made  time.Time
 }
 
 func newBigNetwork() *bigNetwork {
-	n := &bigNetwork{}
-	for i := range 30 {
-		n.names = append(n.names, fmt.Sprintf("web%d", i+1))
+	n := &bigNetwork{made: time.Now()}
+	for i := range 99 {
+		n.names = append(n.names, fmt.Sprintf("web%02d", i+1))
 		n.keys = append(n.keys, record.KeyOf(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))))
 	}
-	n.names[3] = "worker-04.frankfurt.production." + strings.Repeat("x", 32)
+	n.names[3] = "worker-04.rack-17.hall-b.frankfurt.production.intra.example.com"
 	return n
 }
 
@@ -158,7 +251,7 @@ func (n *bigNetwork) policy(t *testing.T) *acl.Policy {
 func (n *bigNetwork) Peers() (peers []*apiv1.Peer) {
 	rtt, skew := 12.25, 38.0
 	for i, k := range n.keys {
-		p := &apiv1.Peer{PeerId: k.String(), Alias: n.names[i], Connected: i != 6, Equal: i != 11, Version: "0.1.0", Addr: "/ip4/10.0.0.12/udp/7424/quic-v1"}
+		p := &apiv1.Peer{PeerId: k.String(), Alias: n.names[i], Connected: i < 64, Equal: i != 11, Version: "0.1.0", Addr: "/ip4/10.0.0.12/udp/7424/quic-v1"}
 		if p.Connected {
 			p.RttMs, p.ClockSkewMs, p.PolicySerial = &rtt, &skew, 42
 		} else {
@@ -171,15 +264,27 @@ func (n *bigNetwork) Peers() (peers []*apiv1.Peer) {
 
 func (n *bigNetwork) Report(_ context.Context, peer record.PublicKey) ([]byte, error) {
 	r := &apiv1.HostReport{Ready: true}
-	switch slices.Index(n.keys, peer) {
-	case 3:
-		r.Alarms = []*apiv1.Alarm{
-			{Code: "mirror-failing", Subject: "certs", Message: "/etc/ssl/synced: read-only file system", Prefix: "/certs"},
-			{Code: "disk-full", Message: "less than 256MiB are free"},
+	ago := func(d time.Duration) *timestamppb.Timestamp { return timestamppb.New(n.made.Add(-d)) }
+	i := slices.Index(n.keys, peer)
+	switch {
+	case i >= 96:
+		return nil, p2p.ErrNotConnected
+	case i >= 40 && i < 70:
+		r.Alarms = []*apiv1.Alarm{{Code: "trigger-failed", Subject: "nginx", Message: "the command for /nginx failed: exit status 1", Prefix: "/nginx", Since: ago(time.Duration(i-36) * time.Minute)}}
+	case i == 0:
+		r.LostS = map[uint64]uint32{}
+		for j, seconds := range []uint32{720, 720, 3 * 86400} {
+			r.LostS[binary.BigEndian.Uint64(n.keys[96+j][:])] = seconds
 		}
-	case 11:
+	case i == 3:
+		r.Alarms = []*apiv1.Alarm{
+			{Code: "mirror-failing", Subject: "certs", Message: "/etc/ssl/synced: read-only file system", Prefix: "/certs", Since: ago(5 * time.Hour)},
+		}
+	case i == 20:
+		r.Alarms = []*apiv1.Alarm{{Code: "disk-full", Message: "less than 256MiB are free", Prefix: "/", Since: ago(time.Hour)}}
+	case i == 11:
 		r.MissingEntries = 12
-	case 15:
+	case i == 15:
 		return nil, p2p.ErrNoReport
 	}
 	return proto.Marshal(r)

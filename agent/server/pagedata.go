@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
@@ -11,13 +12,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"time"
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/printable"
 )
@@ -33,15 +34,15 @@ func pageFile(name string) string {
 }
 
 // pageSections are the parts that change while somebody looks; their names are element IDs.
-var pageSections = []string{"head", "alarms", "peers", "changes", "entries", "mirrors", "store"}
+var pageSections = []string{"head", "alarms", "peers", "mirrors", "changes", "entries", "store"}
 
 // pageTemplate is parsed at its first use, because most commands do not need it.
 var pageTemplate = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("page").Funcs(template.FuncMap{
 		"css":     func() template.CSS { return template.CSS(pageFile("page.css")) }, //nolint:gosec // a constant
 		"js":      func() template.JS { return template.JS(pageFile("page.js")) },    //nolint:gosec // a constant
-		"since":   func(t *timestamppb.Timestamp) string { return api.UTC(t.AsTime()) },
-		"about":   aboutAlarm,
+		"utc":     api.UTC,
+		"stamp":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"place":   func(i int) int { return i + 1 },
 		"tail":    endOf,
 		"trigger": triggerState,
@@ -67,13 +68,14 @@ type pageData struct {
 	Token  bool // there is one that lets them be shown
 	Socket string
 
-	Now, Started, Free, Used, Memory string
-	State, Level, Explanation        string // Level: ok, warn or bad
-	Hosts                            []pageHost
-	Connected                        int
-	Counts                           []string // such as "2 alarm"
-	Prefixes                         []pagePrefix
-	Changes                          []pageChange // newest first
+	Now                         time.Time
+	Started, Free, Used, Memory string
+	State, Level, Explanation   string // Level: ok, warn or bad
+	Hosts                       []pageHost
+	Problems                    []pageProblem
+	Connected, Relayed          int
+	Prefixes                    []pagePrefix
+	Changes                     []pageChange // newest first
 }
 
 // pageHost is another agent, or this one.
@@ -81,6 +83,9 @@ type pageHost struct {
 	Name, ID, State, Level, Behind, RTT, Skew, Version, Addr string
 	Serial                                                   uint64
 	Problems                                                 []string
+
+	alarms    []*apiv1.Alarm
+	lastHeard time.Time // if it is away; zero: not known
 }
 
 // pagePrefix is a first segment and how many entries lie below it.
@@ -105,41 +110,29 @@ func (v *pageData) render(name string) ([]byte, error) {
 func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
 	v := &pageData{StatusResponse: s, Free: api.ByteCount(s.GetDiskFree() >> 20 << 20)}
 	v.judge()
+	own := pageHost{Name: s.GetName(), ID: s.GetPeerId(), Version: s.GetVersion(), Serial: s.GetPolicySerial(), State: "ok", Level: "ok"}
 	if len(hosts) > 0 {
-		own := pageHost{Name: hosts[0].GetName(), ID: hosts[0].GetPeerId(), Version: hosts[0].GetVersion(), Serial: s.GetPolicySerial()}
+		own.Name = hosts[0].GetName()
 		own.describe(hosts[0])
-		v.Hosts = append(v.Hosts, own)
 	}
+	if len(s.GetAlarms()) > 0 { // they are newer than its report, and not shortened
+		own.setAlarms(s.GetAlarms())
+	}
+	v.Hosts = append(v.Hosts, own)
 	for _, p := range s.GetPeers() {
 		row := peerRow(p)
 		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.GetPeerId() == row.ID }); i > 0 {
 			row.describe(hosts[i])
 		}
+		if !p.GetConnected() && row.State != "away" {
+			v.Relayed++
+			row.RTT = "relayed"
+		}
 		v.Hosts = append(v.Hosts, row)
 	}
-	count := map[apiv1.HostState]int{}
-	var alarmed []string
-	for _, h := range hosts {
-		count[h.GetState()]++
-		if h.GetState() == apiv1.HostState_HOST_STATE_ALARM {
-			alarmed = append(alarmed, h.GetName())
-		}
-	}
-	for _, s := range []apiv1.HostState{apiv1.HostState_HOST_STATE_BEHIND, apiv1.HostState_HOST_STATE_ALARM, apiv1.HostState_HOST_STATE_SILENT} {
-		if count[s] > 0 {
-			v.Counts = append(v.Counts, fmt.Sprintf("%d %s", count[s], api.HostStateName(s)))
-		}
-	}
-	switch n := len(s.GetAlarms()); { // as in `syncagent hosts`, an alarm counts more than the rest
-	case n == 1:
-		v.State, v.Level = "1 alarm", "bad"
-	case n > 1:
-		v.State, v.Level = fmt.Sprintf("%d alarms", n), "bad"
-	case len(alarmed) == 1:
-		v.State, v.Level = "alarm on "+alarmed[0], "bad"
-	case len(alarmed) > 1:
-		v.State, v.Level = fmt.Sprintf("alarm on %d hosts", len(alarmed)), "bad"
-	}
+	slices.SortStableFunc(v.Hosts, func(a, b pageHost) int { return rankOf(a.Level) - rankOf(b.Level) })
+	v.Problems = problemsOf(v.Hosts)
+	v.countProblems()
 	return v
 }
 
@@ -207,14 +200,17 @@ func (p *pageHost) describe(h *apiv1.Host) {
 		p.Level = "bad"
 	}
 	p.Behind, p.Problems = api.HostBehind(h), api.HostProblems(h, false)
+	p.Version = cmp.Or(p.Version, h.GetVersion())
+	p.Serial = cmp.Or(p.Serial, h.GetReport().GetPolicySerial())
+	p.lastHeard = timeOf(h.GetLastHeard())
+	if alarms := h.GetReport().GetAlarms(); len(alarms) > 0 {
+		p.setAlarms(alarms)
+	}
 }
 
-// aboutAlarm returns the subject and the message of an alarm, as far as they are known.
-func aboutAlarm(a *apiv1.Alarm) string {
-	if a.GetSubject() == "" || a.GetMessage() == "" {
-		return a.GetSubject() + a.GetMessage()
-	}
-	return a.GetSubject() + ": " + a.GetMessage()
+func (p *pageHost) setAlarms(alarms []*apiv1.Alarm) {
+	p.alarms = alarms
+	p.State, p.Level = "alarm", "bad"
 }
 
 // heldBecause says why a mirror is held, in words that name no path.
@@ -230,6 +226,11 @@ func heldBecause(m *apiv1.Mirror) string {
 	return ""
 }
 
+// CommandFails reports whether a command of a mirror keeps failing. The state of the mirror is only about its files.
+func (v *pageData) CommandFails(m *apiv1.Mirror) bool {
+	return slices.ContainsFunc(v.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.TriggerFailed && alarm.OfMirror(a, m) })
+}
+
 func mirrorLevel(m *apiv1.Mirror) string {
 	switch m.GetState() {
 	case "ok", "starting", "syncing":
@@ -242,10 +243,10 @@ func mirrorLevel(m *apiv1.Mirror) string {
 
 func triggerState(t *apiv1.Trigger) string {
 	switch {
+	case t.GetLastExit() != 0: // it is pending, too, until it succeeds
+		return "failing"
 	case t.GetPending():
 		return "pending"
-	case t.GetLastExit() != 0:
-		return "failing"
 	}
 	return "idle"
 }

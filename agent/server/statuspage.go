@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -137,7 +138,7 @@ func localHost(host string) bool {
 	return err == nil || host == "localhost" || host == "agent" // the last is what curl examples name
 }
 
-// events streams the sections that changed, as server-sent events.
+// events streams the sections that changed, as server-sent events. The time follows each look, so that the page notices when none comes.
 func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibility) {
 	if !p.viewers.enter() {
 		http.Error(w, "too many viewers", http.StatusServiceUnavailable)
@@ -148,20 +149,17 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 	ticker := time.NewTicker(pageInterval)
 	defer ticker.Stop()
 	sent := map[string][]byte{}
-	for quiet := 0; ; quiet++ {
+	for {
 		changed, err := p.changed(sent, sees)
 		if err != nil {
 			return
 		}
-		text := ""
-		switch {
-		case len(changed) > 0:
+		text := fmt.Sprintf("event: now\ndata:%d\n\n", time.Now().Unix())
+		if len(changed) > 0 {
 			data, _ := json.Marshal(changed) // strings always encode
-			text, quiet = "data: "+string(data)+"\n\n", 0
-		case quiet*int(pageInterval) >= int(signOfLife):
-			text, quiet = ":\n\n", 0
+			text = "data: " + string(data) + "\n\n" + text
 		}
-		if text != "" && line.write([]byte(text)) != nil {
+		if line.write([]byte(text)) != nil {
 			return
 		}
 		select {
@@ -205,7 +203,7 @@ func (p *statusPage) data(sees visibility) *pageData {
 	}
 	v, counted := newPageData(status, hosts), p.counted.get(countEvery, p.count)
 	v.Names, v.Token, v.Socket = sees.names, p.Token() != "", p.Socket
-	v.Now, v.Started, v.Memory = api.UTC(time.Now()), api.UTC(p.service.started), api.ByteCount(memoryInUse())
+	v.Now, v.Started, v.Memory = time.Now(), api.UTC(p.service.started), api.ByteCount(memoryInUse())
 	v.Changes, v.Used = p.changes(sees.names), api.ByteCount(cmp.Or(counted.bytes, status.GetDiskUsed()))
 	if sees.names {
 		v.Prefixes = counted.prefixes

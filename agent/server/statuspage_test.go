@@ -23,14 +23,15 @@ import (
 func TestPageView(t *testing.T) {
 	peer := func(connected, equal bool) *apiv1.Peer { return &apiv1.Peer{Connected: connected, Equal: equal} }
 	for want, s := range map[string]*apiv1.StatusResponse{
-		"starting/warn":   {},
-		"unadmitted/warn": {Ready: true},
-		"paused/warn":     {Ready: true, PolicySerial: 1, Paused: true},
-		"single/warn":     {Ready: true, PolicySerial: 1},
-		"alone/warn":      {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(false, false)}},
-		"syncing/warn":    {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true), peer(true, false)}},
-		"synced/ok":       {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true), peer(false, false)}},
-		"2 alarms/bad":    {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true)}, Alarms: []*apiv1.Alarm{{}, {}}},
+		"starting/warn":       {},
+		"unadmitted/warn":     {Ready: true},
+		"paused/warn":         {Ready: true, PolicySerial: 1, Paused: true},
+		"single/warn":         {Ready: true, PolicySerial: 1},
+		"1 away, alone/warn":  {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(false, false)}},
+		"syncing/warn":        {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true), peer(true, false)}},
+		"synced/ok":           {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true)}},
+		"1 away/warn":         {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true), peer(false, false)}},
+		"alarm on 1 host/bad": {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true)}, Alarms: []*apiv1.Alarm{{}, {}}},
 	} {
 		if v := newPageData(s, nil); v.State+"/"+v.Level != want || v.Explanation == "" {
 			t.Errorf("%s/%s, want %s", v.State, v.Level, want)
@@ -68,26 +69,6 @@ func TestPageView(t *testing.T) {
 	}
 	if public := publicStatus(s); strings.Contains(public.String(), "SECRET") {
 		t.Errorf("for a caller that may not know names: %v", s)
-	}
-}
-
-// TestPageNamesAlarmsOfOthers: the page of a host that is well says at its top which other one is not.
-func TestPageNamesAlarmsOfOthers(t *testing.T) {
-	ill := apiv1.HostState_HOST_STATE_ALARM
-	for want, hosts := range map[string][]*apiv1.Host{
-		"synced/ok":            {{Name: "web1"}, {Name: "web2"}},
-		"alarm on web2/bad":    {{Name: "web1"}, {Name: "web2", State: ill}},
-		"alarm on 2 hosts/bad": {{Name: "web1"}, {Name: "web2", State: ill}, {Name: "web3", State: ill}},
-	} {
-		peers := []*apiv1.Peer{{Connected: true, Equal: true}}
-		v := newPageData(&apiv1.StatusResponse{Ready: true, PolicySerial: 1, Peers: peers}, hosts)
-		if v.State+"/"+v.Level != want {
-			t.Errorf("%s/%s, want %s", v.State, v.Level, want)
-		}
-	}
-	own := newPageData(&apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{}}}, []*apiv1.Host{{Name: "web1", State: ill}, {Name: "web2", State: ill}})
-	if own.State != "1 alarm" {
-		t.Errorf("the alarm of this host gives way to %s", own.State)
 	}
 }
 
@@ -202,7 +183,7 @@ func TestStatusPageEvents(t *testing.T) {
 		t.Errorf("%v", first)
 	}
 	s.service.Alarms.Raise("paused", "", "m")
-	if second := next(lines); second["peers"] != "" || !strings.Contains(second["alarms"], "paused") || !strings.Contains(second["head"], "1 alarm<") {
+	if second := next(lines); second["entries"] != "" || !strings.Contains(second["alarms"], "paused") || !strings.Contains(second["head"], "alarm on 1 host") {
 		t.Errorf("%v", second)
 	}
 	for range pageViewers - 1 {
@@ -243,7 +224,7 @@ func TestPageSaysWhyAChangeIsHeld(t *testing.T) {
 		Alarms:  []*apiv1.Alarm{{Code: "mirror-held", Subject: "web", Message: "SECRET"}, {Code: "mirror-held", Subject: "/SECRET"}},
 		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: cause.Stopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
 	}), false)
-	if strings.Contains(text, "SECRET") || !strings.Contains(text, "<br>web") || !strings.Contains(text, "another host has stopped the change") {
+	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(web)") || !strings.Contains(text, "another host has stopped the change") {
 		t.Error(text)
 	}
 }

@@ -1,0 +1,162 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"syncagent/agent/api"
+)
+
+const (
+	maxVariants = 3 // of one kind of problem that get a row each; more would push other problems off the screen
+	namedHosts  = 3 // in a row that is closed
+)
+
+// pageProblem is a row at the top of the page: one problem, and all hosts that have it.
+type pageProblem struct {
+	Kind, Level string // Kind is the code of an alarm, or the state of a host
+	Text, Hint  string
+	Hosts       []pageCase // one case of each host, the latest first
+	Variants    []pageCase // all cases, if their texts differ
+}
+
+// pageCase is a problem of one host.
+type pageCase struct {
+	Host, Text string
+	Subject    string    // in place of a text that the viewer may not see. It is known of this host only, and must not part a row
+	Since      time.Time // zero: not known
+
+	kind, level, hint string
+}
+
+// Away reports whether Since is when the host was last heard.
+func (c pageCase) Away() bool { return c.kind == "away" }
+
+// Named returns the hosts that a closed row shows.
+func (p pageProblem) Named() []pageCase { return p.Hosts[:min(len(p.Hosts), namedHosts)] }
+
+// Rest returns the others.
+func (p pageProblem) Rest() []pageCase { return p.Hosts[len(p.Named()):] }
+
+// Oldest returns the host that has had the problem longest.
+func (p pageProblem) Oldest() pageCase { return p.Hosts[len(p.Hosts)-1] }
+
+// stateProblems are the states of a host that are a problem without an alarm.
+var stateProblems = map[string]struct{ text, hint string }{
+	"away":   {"not reached, not even through other hosts", "check that its agent runs, then run syncagent doctor there"},
+	"silent": {"connected, but did not answer in time", "if this lasts, check its load and its line"},
+	"behind": {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
+}
+
+// cases returns the problems of a host.
+func (p *pageHost) cases() (all []pageCase) {
+	for _, a := range p.alarms {
+		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", hint: a.GetHint()}
+		if a.GetMessage() == "" {
+			c.Subject = a.GetSubject()
+		} else {
+			c.Text = strings.TrimPrefix(a.GetSubject()+": "+a.GetMessage(), ": ")
+		}
+		all = append(all, c)
+	}
+	if about, is := stateProblems[p.State]; is {
+		all = append(all, pageCase{Host: p.Name, Text: about.text, Since: p.lastHeard, kind: p.State, level: "warn", hint: about.hint})
+	}
+	return all
+}
+
+func timeOf(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
+}
+
+// problemsOf returns the rows for these hosts. Hosts that are away come first: they take one row, and alarms may take many.
+func problemsOf(hosts []pageHost) (rows []pageProblem) {
+	var all []pageCase
+	for _, h := range hosts {
+		all = append(all, h.cases()...)
+	}
+	for _, ofKind := range groupCases(all, func(c pageCase) string { return c.kind }) {
+		variants := groupCases(ofKind, func(c pageCase) string { return c.Text + "\n" + c.hint })
+		if len(variants) > maxVariants {
+			row := newProblem(ofKind)
+			row.Text = fmt.Sprintf("%d different messages, such as: %s", len(variants), row.Text)
+			row.Variants = ofKind
+			rows = append(rows, row)
+			continue
+		}
+		for _, same := range variants {
+			rows = append(rows, newProblem(same))
+		}
+	}
+	rank := func(p pageProblem) int {
+		if p.Kind == "away" {
+			return -1
+		}
+		return rankOf(p.Level)
+	}
+	slices.SortStableFunc(rows, func(a, b pageProblem) int { return cmp.Or(rank(a)-rank(b), len(b.Hosts)-len(a.Hosts)) })
+	return rows
+}
+
+// rankOf orders levels, the worst first.
+func rankOf(level string) int { return slices.Index([]string{"bad", "warn", "ok"}, level) }
+
+// groupCases returns the cases with the same key, in the order of the keys.
+func groupCases(all []pageCase, key func(pageCase) string) (groups [][]pageCase) {
+	byKey := map[string][]pageCase{}
+	for _, c := range all {
+		byKey[key(c)] = append(byKey[key(c)], c)
+	}
+	for _, k := range slices.Sorted(maps.Keys(byKey)) {
+		groups = append(groups, byKey[k])
+	}
+	return groups
+}
+
+// newProblem makes a row of cases, among which those of one host stand together.
+func newProblem(cases []pageCase) pageProblem {
+	hosts := slices.CompactFunc(slices.Clone(cases), func(a, b pageCase) bool { return a.Host == b.Host })
+	minute := func(c pageCase) time.Time { return c.Since.Truncate(time.Minute) } // so that hosts with one cause keep their order
+	slices.SortStableFunc(hosts, func(a, b pageCase) int { return minute(b).Compare(minute(a)) })
+	first := hosts[0]
+	return pageProblem{Kind: first.kind, Level: first.level, Text: first.Text, Hint: first.hint, Hosts: hosts}
+}
+
+// countProblems puts the numbers of hosts with a problem into the badge, after what judge has found about this host.
+func (v *pageData) countProblems() {
+	count := map[string]int{}
+	for _, h := range v.Hosts {
+		count[h.State]++
+	}
+	var counts []string
+	level, affected := "warn", count["alarm"]
+	if n := count["alarm"]; n > 0 {
+		level = "bad"
+		counts = append(counts, "alarm on "+api.Counted(n, "host"))
+	}
+	for _, state := range []string{"away", "silent", "behind"} {
+		affected += count[state]
+		if count[state] > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", count[state], state))
+		}
+	}
+	if len(counts) == 0 {
+		return
+	}
+	if v.Level == "ok" || v.State == "syncing" {
+		v.Explanation = fmt.Sprintf("Problems on %d of %d hosts.", affected, len(v.Hosts))
+	} else {
+		counts = append(counts, v.State)
+	}
+	v.State = strings.Join(counts, ", ")
+	v.Level = level
+}

@@ -1,0 +1,86 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
+	"syncagent/crdtstore/record"
+)
+
+// pageOf returns the page of host 0, which is connected to host 1 only. Each word is the state of a host, or its alarm as code:message.
+func pageOf(words string) *pageData {
+	s := &apiv1.StatusResponse{Ready: true, PolicySerial: 1}
+	var hosts []*apiv1.Host
+	for i, word := range strings.Fields(words) {
+		h := &apiv1.Host{Name: fmt.Sprint(i), PeerId: fmt.Sprint(i)}
+		if code, message, is := strings.Cut(word, ":"); is {
+			word = "alarm"
+			h.Report = &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: code, Message: message}}}
+		}
+		h.State = apiv1.HostState(apiv1.HostState_value["HOST_STATE_"+strings.ToUpper(word)])
+		hosts = append(hosts, h)
+		if i > 0 {
+			s.Peers = append(s.Peers, &apiv1.Peer{PeerId: h.PeerId, Connected: i == 1, Equal: true})
+		}
+	}
+	return newPageData(s, hosts)
+}
+
+func TestPageCountsAndGroupsProblems(t *testing.T) {
+	for hosts, want := range map[string]string{
+		"ok ok ok":               "synced/ok",
+		"ok ok away away":        "2 away/warn; away 2 3",
+		"ok silent behind":       "1 silent, 1 behind/warn; behind 2; silent 1",
+		"ok x:a":                 "alarm on 1 host/bad; x 1",
+		"x:a x:a away":           "alarm on 2 hosts, 1 away/bad; away 2; x 0 1",
+		"ok behind x:a x:b x:b":  "alarm on 3 hosts, 1 behind/bad; x 3 4; x 2; behind 1",
+		"ok x:a x:b x:c x:d y:a": "alarm on 5 hosts/bad; x 1 2 3 4; y 5",
+	} {
+		v := pageOf(hosts)
+		got := v.State + "/" + v.Level
+		for _, p := range v.Problems {
+			got += "; " + p.Kind
+			for _, c := range p.Hosts {
+				got += " " + c.Host
+			}
+		}
+		if got != want || v.Hosts[0].Level != v.Level || strings.Contains(v.Explanation, "same blocks") != (v.Level == "ok") {
+			t.Errorf("%s: %q, want %q; the first host is %s; %s", hosts, got, want, v.Hosts[0].State, v.Explanation)
+		}
+		if _, err := v.render("page"); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestPageShowsACommandThatKeepsFailing(t *testing.T) {
+	s := &apiv1.StatusResponse{
+		Alarms:   []*apiv1.Alarm{{Code: "trigger-failed", Subject: "/web"}},
+		Mirrors:  []*apiv1.Mirror{{Name: "/web", Prefix: "/web", State: "ok"}, {Name: "certs", State: "ok"}},
+		Triggers: []*apiv1.Trigger{{Path: "/web", Pending: true, LastExit: new(int32(1)), LastOutput: "OUTPUT"}},
+	}
+	for full, page := range map[bool]string{true: shownPage(t, s, true), false: shownPage(t, publicStatus(s), false)} {
+		above, _, _ := strings.Cut(page, `id="changes"`)
+		if strings.Count(above, ">command failing<") != 1 || !strings.Contains(above, `"bad">failing<`) || strings.Contains(above, "OUTPUT") != full {
+			t.Error(page)
+		}
+	}
+}
+
+// cutOffNetwork has lost its hub.
+type cutOffNetwork struct{ fake.Network }
+
+func (*cutOffNetwork) LastHeard() map[record.PublicKey]time.Time { return nil }
+func (*cutOffNetwork) CutOff() []string                          { return []string{"hub:7424 does not answer"} }
+
+// The notice is for every caller, and is no alarm, which would change the exit code of doctor.
+func TestStatusOfASiteThatIsCutOff(t *testing.T) {
+	s := publicStatus(startServerWith(t, func(o *Options) { o.Peers = &cutOffNetwork{} }).service.status())
+	if len(s.GetAlarms()) > 0 || !strings.Contains(shownPage(t, s, false), "may be cut off: hub:7424 does not answer") {
+		t.Error(s)
+	}
+}
