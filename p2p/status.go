@@ -72,7 +72,7 @@ func (n *Node) statusOfAbsent(k record.PublicKey, rights record.Rights) PeerStat
 	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID()), LastHeard: n.departures.of(k)}
 	if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 		p.Addr = r.Addrs[0].String()
-		if p.DialError != "" && p.LastHeard.IsZero() && isPrivate(r.Addrs[0]) {
+		if p.DialError != "" && r.ReachedAt == "" && isPrivate(r.Addrs[0]) {
 			p.DialError += maybeElsewhere
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 )
 
 const (
@@ -138,7 +139,7 @@ func localHost(host string) bool {
 	return err == nil || host == "localhost" || host == "agent" // the last is what curl examples name
 }
 
-// events streams the sections that changed, as server-sent events. The time follows each look, so that the page notices when none comes.
+// events streams the sections that changed, as server-sent events.
 func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibility) {
 	if !p.viewers.enter() {
 		http.Error(w, "too many viewers", http.StatusServiceUnavailable)
@@ -146,6 +147,11 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 	}
 	defer p.viewers.leave()
 	line := &eventLine{w: w, events: true}
+	var clock sync.WaitGroup
+	defer clock.Wait()
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	clock.Go(func() { sendTime(ctx, line) })
 	ticker := time.NewTicker(pageInterval)
 	defer ticker.Stop()
 	sent := map[string][]byte{}
@@ -154,13 +160,11 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 		if err != nil {
 			return
 		}
-		text := fmt.Sprintf("event: now\ndata:%d\n\n", time.Now().Unix())
 		if len(changed) > 0 {
 			data, _ := json.Marshal(changed) // strings always encode
-			text = "data: " + string(data) + "\n\n" + text
-		}
-		if line.write([]byte(text)) != nil {
-			return
+			if line.write(fmt.Appendf(nil, "data: %s\n\n", data)) != nil {
+				return
+			}
 		}
 		select {
 		case <-r.Context().Done():
@@ -168,6 +172,15 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 		case <-p.stop.Done():
 			return
 		case <-ticker.C:
+		}
+	}
+}
+
+// sendTime shows the page that its agent lives, also while that waits for hosts on slow lines.
+func sendTime(ctx context.Context, line *eventLine) {
+	for pause.For(ctx, pageInterval) {
+		if line.write(fmt.Appendf(nil, "event: now\ndata:%d\n\n", time.Now().Unix())) != nil {
+			return
 		}
 	}
 }
@@ -192,9 +205,9 @@ type visibility struct{ names, quotes bool }
 
 // data returns the content of the page for a viewer.
 func (p *statusPage) data(sees visibility) *pageData {
-	status := p.service.status()
 	// The page waits for answers as long as `syncagent hosts` does: both have to show the same.
-	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.AskHosts(p.stop, fleet.DefaultTimeout) })
+	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.AskHostsPatiently(p.stop, fleet.DefaultTimeout) })
+	status := p.service.status()
 	switch {
 	case !sees.names:
 		status, hosts = publicStatus(status), fleet.SeenBy(hosts, func(string) bool { return false })

@@ -27,7 +27,7 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 		return nil, err
 	}
 	c, p := access.CallerOf(ctx), q.own.Store.Policy()
-	ask := q.askHostsPatiently
+	ask := q.AskHostsPatiently
 	if r.Msg.GetTimeout() != nil {
 		ask = q.AskHosts
 	}
@@ -97,11 +97,11 @@ func (q *Querier) Waiting(ctx context.Context, _ *connect.Request[apiv1.WaitingR
 func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.Host {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return q.askHostsPatiently(ctx, timeout)
+	return q.AskHostsPatiently(ctx, timeout)
 }
 
-// askHostsPatiently is AskHosts with more time for members on slow lines and behind relays.
-func (q *Querier) askHostsPatiently(ctx context.Context, usual time.Duration) []*apiv1.Host {
+// AskHostsPatiently is AskHosts with more time for members on slow lines and behind relays.
+func (q *Querier) AskHostsPatiently(ctx context.Context, usual time.Duration) []*apiv1.Host {
 	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
 	asked := time.Now()
 	own.Report.LostS = q.own.lost()

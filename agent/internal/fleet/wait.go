@@ -438,7 +438,7 @@ const splayAsked = 2 * time.Second
 // splay returns the longest time that a command waits on purpose on one of the hosts.
 func (q *Querier) splay(ctx context.Context, hosts []*hostProgress) time.Duration {
 	longest := int64(0)
-	for _, h := range q.askHostsPatiently(ctx, splayAsked) { // one that is away, or older, has no report
+	for _, h := range q.AskHostsPatiently(ctx, splayAsked) { // one that is away, or older, has no report
 		if slices.ContainsFunc(hosts, func(p *hostProgress) bool { return p.key.String() == h.GetPeerId() }) {
 			longest = max(longest, h.GetReport().GetSplayMs())
 		}

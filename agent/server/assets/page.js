@@ -1,7 +1,7 @@
 "use strict";
 // The page is complete without this. It replaces the sections that change, filters the hosts, and shows when the agent is gone.
 (() => {
-  const patience = 7000; // the agent sends its time every second, except while it waits three for the other hosts
+  const patience = 5000; // the agent sends its time every second
   const retryAfter = 2000;
   const one = (selector) => document.querySelector(selector);
   const all = (selector, within = document) => [...within.querySelectorAll(selector)];
