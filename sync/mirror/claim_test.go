@@ -2,12 +2,14 @@ package mirror
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"syscall"
 	"testing"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 )
 
 func TestEverybodyCanReadMarkers(t *testing.T) {
@@ -47,6 +49,42 @@ func TestOnlyAWriterOfTheMarkerBlocksAMirror(t *testing.T) {
 		}
 		must(t, f.Close())
 	}
+}
+
+// unprivilegedDisk lets not even root lock a read-only file for writing.
+type (
+	unprivilegedDisk struct{ fsys.OS }
+	unprivilegedDir  struct{ fsys.Dir }
+)
+
+func (d unprivilegedDisk) OpenDir(path string) (fsys.Dir, error) {
+	dir, err := d.OS.OpenDir(path)
+	return unprivilegedDir{dir}, err
+}
+
+func (d unprivilegedDir) Rename(name string, to fsys.Dir, as string) error {
+	return d.Dir.Rename(name, to.(unprivilegedDir).Dir, as)
+}
+
+func (d unprivilegedDir) OpenLocked(name string, flag int, mode fs.FileMode) (fsys.File, error) {
+	if info, err := d.Lstat(name); err == nil && flag == os.O_RDWR && info.Mode()&0o200 == 0 {
+		return nil, fs.ErrPermission
+	}
+	return d.Dir.OpenLocked(name, flag, mode)
+}
+
+// Root has run the mirror once, in a directory that belongs to the agent.
+func TestMirrorWithTheMarkerOfAnotherUserKeepsOthersOut(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.mustOnce()
+	must(t, os.Chmod(b.path(layout.Marker), 0o444))
+	first, err := rootdir.Open(rootdir.Options{FS: unprivilegedDisk{}, Path: b.dir, Prefix: "/p"})
+	must(t, err)
+	if err := b.once(); !errors.Is(err, ErrBusy) {
+		t.Errorf("the second mirror: %v", err)
+	}
+	must(t, first.Check(), first.Close())
 }
 
 // endedBench has had a mirror of /p in the subdirectory in. Ended are its options.

@@ -91,7 +91,9 @@ func (r *Root) openMarker() error {
 		_ = f.Close() // nothing was written
 		return fmt.Errorf("%w: it mirrors %s, not %s", errForeign, m.Prefix, r.Prefix)
 	}
-	if reach := r.Reach.recorded(r.Prefix); (old || !m.Reach.equal(reach)) && !r.ReadOnly {
+	reach := r.Reach.recorded(r.Prefix)
+	ofOtherUser := r.locksAsReader && !r.wroteMarker // such a lock would not keep a second mirror out
+	if (old || ofOtherUser || !m.Reach.equal(reach)) && !r.ReadOnly {
 		err := r.makeMarker(m.ID)
 		if err == nil {
 			return errors.Join(f.Close(), r.openMarker())
@@ -135,7 +137,8 @@ func (r *Root) openLocked() (fsys.File, error) {
 		return r.Dir.Open(layout.Marker, os.O_RDONLY, 0)
 	}
 	f, err := r.Dir.OpenLocked(layout.Marker, os.O_RDWR, 0) // NFS and SMB lock only what is open for writing
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+	r.locksAsReader = errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	if r.locksAsReader {
 		return r.Dir.OpenLocked(layout.Marker, os.O_RDONLY, 0) // a mirror that only publishes may not write here
 	}
 	return f, err
@@ -280,6 +283,7 @@ func (r *Root) writeMarker(m Marker) error {
 	if err != nil {
 		return errors.Join(err, r.Dir.Remove(temp))
 	}
+	r.wroteMarker = true
 	return errors.Join(r.Dir.Sync(), fsys.SyncDir(r.FS, filepath.Dir(r.Path)))
 }
 

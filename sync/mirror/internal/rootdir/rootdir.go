@@ -81,6 +81,9 @@ type Root struct {
 	ID        string
 	HadMarker bool   // it had its marker before this mirror began its journal
 	Unmarked  uint64 // its inode, if it is still at its path but without its marker
+
+	locksAsReader bool // the marker could not be opened for writing
+	wroteMarker   bool // since Open began
 }
 
 // Close releases the directory and its lock.
