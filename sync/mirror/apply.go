@@ -39,7 +39,7 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	if err := a.stepper.NoteAttempt(func() bool { return a.loader.isDown(ctx) }); err != nil {
 		return err
 	}
-	if err := a.settings.keepChanges(p); err != nil {
+	if err := a.settings.keepChanges(p, a.o.swaps()); err != nil {
 		return err
 	}
 	if err := a.keeper.saveDisplaced(ctx, p.Changes()); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
@@ -42,6 +44,17 @@ func TestCheckDoesNotTripOverTheStagingDirectory(t *testing.T) {
 		t.Error(err)
 	}
 	b.expect(map[string]string{"a": "2"})
+}
+
+func TestCheckDoesNotTripOverTheStagingDirectoryOfANeighbour(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, readsEveryName)
+	b.write(fsys.MarkerOf("single"), "")
+	b.write(fsys.SharedOS("single").NameOnDisk(layout.NextDir)+"/single", "is being checked")
+	for _, change := range []op{put("/p/a", "2"), put("/p/new", "1")} {
+		b.src.write(change)
+		b.mustOnce()
+	}
 }
 
 func TestCheckMayBuildFiles(t *testing.T) {
@@ -96,5 +109,23 @@ func TestCommandFindsNoStagedFilesOrHardLinks(t *testing.T) {
 	err := b.once()
 	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "badstock" {
 		t.Errorf("the command saw %q: %v", seen, err)
+	}
+}
+
+func TestTrialOfSettingsLinksNoFileThatStays(t *testing.T) {
+	t.Parallel()
+	for _, trial := range [][]string{nil, {"true"}} {
+		b := newBench(t)
+		b.opt.Trial = trial
+		b.write("same", "1")
+		b.write("other", "stock")
+		b.src.write(put("/p/same", "1"), put("/p/other", "2"))
+		b.tryOut(false)
+		if links := b.stat("same").Nlink; links != 1 {
+			t.Errorf("%d links", links)
+		}
+		_, err := StateDir(b.state).Restore()
+		must(t, err)
+		b.expect(map[string]string{"same": "1", "other": "stock"})
 	}
 }

@@ -79,7 +79,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
-	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper}
+	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings}
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
 		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer,

@@ -22,10 +22,11 @@ const chunkFiles = 1024
 // placer stages, places and removes files and directories, for changes and for their rollbacks.
 type placer struct {
 	site
-	ledger  *ledger
-	fetcher *fetcher
-	settler *settler
-	keeper  *keeper
+	ledger   *ledger
+	fetcher  *fetcher
+	settler  *settler
+	keeper   *keeper
+	settings *settingsTrial
 }
 
 // apply carries out a plan piece by piece. It records paths that fail; an error that it returns concerns all of them.
@@ -70,6 +71,9 @@ func isOwn(i plan.Item) bool { return i.HasBase && !i.Base.Adopted() }
 
 // place puts staged files where they belong.
 func (pl *placer) place(files []staged) error {
+	if err := pl.settings.keepReplaced(files); err != nil {
+		return errors.Join(err, pl.dir.discard(files))
+	}
 	files, err := pl.keeper.keep(files)
 	if err != nil || len(files) == 0 {
 		return err

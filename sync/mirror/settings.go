@@ -82,12 +82,27 @@ func (t *settingsTrial) open(refused string) (err error) {
 	return t.note(stillOpen)
 }
 
-// keepChanges is called before a plan is carried out.
-func (t *settingsTrial) keepChanges(p plan.Plan) error {
+// keepChanges is called before a plan is carried out. It leaves the files to keepReplaced that may turn out to be right already: they
+// would have a second hard link for the whole trial, and cron ignores such a file.
+func (t *settingsTrial) keepChanges(p plan.Plan, swaps bool) error {
 	if t == nil || t.point == nil {
 		return nil
 	}
-	return t.keep(plan.Paths(p.Changes()))
+	paths := plan.Paths(p.Removals())
+	for _, i := range p.Write {
+		if swaps || i.OnDisk.Kind != plan.Regular {
+			paths = append(paths, i.Path)
+		}
+	}
+	return t.keep(paths)
+}
+
+// keepReplaced is called before staged files are put in place.
+func (t *settingsTrial) keepReplaced(files []staged) error {
+	if t == nil || t.point == nil {
+		return nil
+	}
+	return t.keep(visiblePaths(plan.Plan{}, files))
 }
 
 func (t *settingsTrial) keep(paths []string) error {

@@ -19,6 +19,11 @@ func IsMarker(entry string) bool {
 	return strings.HasPrefix(entry, OwnPrefix) && strings.HasSuffix(entry, strings.TrimPrefix(Marker, OwnPrefix))
 }
 
+// NextDirOf returns the name that NextDir has on disk for the mirror of a marker.
+func NextDirOf(marker string) string {
+	return strings.TrimSuffix(marker, strings.TrimPrefix(Marker, OwnPrefix)) + strings.TrimPrefix(NextDir, OwnPrefix)
+}
+
 // Tenure is the part of a marker that concerns the mirrors around it. Package rootdir has the rest.
 type Tenure struct {
 	// Released says that the mirror has ended for good. The marker only keeps its files from being published.

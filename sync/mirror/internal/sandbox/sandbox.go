@@ -135,13 +135,14 @@ func mustValue[T any](v T, err error) T {
 
 // runWithoutWrites runs a check as execCheck does, and returns its exit code. It fails if the check has passed, but has changed the overlay.
 func runWithoutWrites(args []string, upper *os.Root) int {
+	hidden := mustValue(fs.ReadDir(upper.FS(), "."))
 	must(dropCapabilities())
 	check := exec.Command(args[0], args[1:]...) //nolint:gosec // the operator wrote the command
 	check.Stdin, check.Stdout, check.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if check.Run() != nil {
 		return max(check.ProcessState.ExitCode(), 1)
 	}
-	if changed := mustValue(fs.ReadDir(upper.FS(), ".")); len(changed) > 1 { // one entry hides Next
+	if changed := mustValue(fs.ReadDir(upper.FS(), ".")); len(changed) > len(hidden) {
 		return ExitFailed
 	}
 	return 0
@@ -279,9 +280,11 @@ func (v *Spec) overlay(dir, next *os.Root) *os.Root {
 		}
 	}
 	if v.Outside != "" {
-		err := unix.Mknodat(int(upper.Fd()), v.Next, unix.S_IFCHR, 0) // a whiteout; before Linux 5.8 it needs CAP_MKNOD
-		if v.Hide {
-			must(err)
+		for name := range v.stagingDirs(dir) {
+			err := unix.Mknodat(int(upper.Fd()), name, unix.S_IFCHR, 0) // a whiteout; before Linux 5.8 it needs CAP_MKNOD
+			if v.Hide {
+				must(err)
+			}
 		}
 	}
 	options := "lowerdir=" + fdPath(lower) + ",upperdir=" + fdPath(upper) + ",workdir=" + fdPath(work)
@@ -295,6 +298,18 @@ func (v *Spec) overlay(dir, next *os.Root) *os.Root {
 	}
 	must(os.Chdir(before))
 	return layer
+}
+
+// stagingDirs returns the names under which the mirrors of a directory stage their files. One write may change the files of several,
+// which then check at the same time.
+func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
+	names := layout.NewSet(v.Next)
+	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
+		if layout.IsMarker(e.Name()) {
+			names[layout.NextDirOf(e.Name())] = true
+		}
+	}
+	return names
 }
 
 // imitate makes a directory of the upper layer look like the real one, as far as the process may. In a user namespace the owner may be
