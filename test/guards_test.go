@@ -257,7 +257,7 @@ var guards = []guard{
 	{"files that say whom root trusts", `if how := f.Exposed; how != "" {`, `if how := f.Exposed; false {`, "TestConfigurationOfOthersIsRefused", ""},
 	{"names of services", `if err := unit.CheckName("--service", name); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestServiceCanBeChangedButNotDoubled", "a.service"},
-	{"generations of a removed service", `if err := s.dropGenerations(); err != nil {`, `if err := error(nil); err != nil {`,
+	{"generations of a removed service", `if err := s.dropGenerations(state); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestRemovedServiceLeavesNoGenerations", ""},
 
 	// Who calls the API.
