@@ -206,6 +206,14 @@ func (o *Options) canRefuse() bool { return len(o.Check)+len(o.Trial)+len(o.Prob
 // renders reports whether the mirror keeps the file of a template.
 func (o *Options) renders() bool { return o.File != "" && !o.Value }
 
+// title names the mirror in messages, by its directory or by the file of its one value.
+func (o *Options) title() string {
+	if o.Value {
+		return filepath.Join(o.Dir, o.File)
+	}
+	return o.Dir
+}
+
 // swaps reports whether the files lie, or will lie, in generations.
 func (o *Options) swaps() bool { return o.Swap == SwapDirectory }
 

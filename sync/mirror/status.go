@@ -26,7 +26,7 @@ func (s *session) result() error {
 	found := s.todo.found()
 	var err error
 	if len(found.held) > 0 {
-		err = fmt.Errorf("mirror %s: %w: %d", s.o.Dir, ErrHeld, len(found.held))
+		err = fmt.Errorf("mirror %s: %w: %d", s.o.title(), ErrHeld, len(found.held))
 	}
 	if len(found.emptied) > 0 {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
@@ -39,7 +39,7 @@ func (s *session) result() error {
 		reasons map[string]string
 	}{{ErrRetained, found.retained}, {ErrIncomplete, s.reasons()}} {
 		for _, first := range s.problems(left.reasons, 1) {
-			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.o.Dir, left.kind, len(left.reasons), first.Path, first.Reason))
+			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.o.title(), left.kind, len(left.reasons), first.Path, first.Reason))
 		}
 	}
 	return err

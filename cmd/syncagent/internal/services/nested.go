@@ -75,19 +75,20 @@ func checkNested(all []Definition, isFile func(*Definition) bool) error {
 	for i := range all {
 		d := &all[i]
 		if outer := findBy(all, d.liesIn); outer != nil && !isFile(d) {
-			return fmt.Errorf("%s overlaps %s: only a single file may lie in a mirrored directory, and %s is not one value", d, outer, d.From)
+			return fmt.Errorf("%s of %s and %s of %s have the same name or files: only a single file may lie in a mirrored directory, "+
+				"and %s is not one value on this host", outer, outer.group, d, d.group, d.From)
 		}
 	}
 	return nil
 }
 
-// CheckNested returns an error if a mirror lies in another one, and this host sees values below its prefix.
+// CheckNested returns an error if a mirror lies in another one, unless this host sees that its prefix is one value.
 func (f *File) CheckNested(ctx context.Context, env *cli.Env, name string, policy *inforce.Policy) error {
 	asked := map[string]bool{}
 	isFile := func(d *Definition) bool {
 		if _, known := asked[d.From]; !known {
-			r, _ := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: d.From}) // after an error the trial decides
-			asked[d.From] = r.GetCount() == 0 || r.GetCount() == 1 && d.hasHadValue(ctx, env)
+			r, err := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: d.From})
+			asked[d.From] = err == nil && r.GetCount() <= 1 && d.hasHadValue(ctx, env)
 		}
 		return asked[d.From]
 	}

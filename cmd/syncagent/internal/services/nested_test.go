@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/testslow"
+	"syncagent/sync/mirror"
 )
 
 func TestSingleFilesOfAGroupLieInAMirroredDirectory(t *testing.T) {
@@ -35,6 +36,11 @@ func TestSingleFilesOfAGroupLieInAMirroredDirectory(t *testing.T) {
 				t.Errorf("%s has %q, %q and %s", m.name, a, b, markers)
 			}
 		}
+	}
+	write("")
+	f.do("services", "apply", file, "--wait", "all")
+	if dir := f.hosts[0].dir + "/srv/0"; mirror.ClaimAt(dir+"/b") != mirror.Unclaimed || mirror.ClaimAt(dir) != mirror.ClaimsDirectory {
+		t.Error("a removed definition must give up its file, and nothing else")
 	}
 	write(define("second", "/two", "/two", ""))
 	if code, says := f.hosts[0].run("", "services", "apply", file, "--dry-run"); code != 2 || !strings.Contains(says, "/two is not one value") {

@@ -110,7 +110,11 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		return err
 	}
 	for i := range t.Old {
-		if d := &t.Old[i]; d.Heir(want) == nil {
+		d := &t.Old[i]
+		if keeperOf(want, d.To) == nil {
+			d.EndClaim(h.env, string(stateOf(d.To)))
+		}
+		if d.Heir(want) == nil {
 			h.env.Note("%s no longer keeps %s; its files stay, except those with a TTL", d, d.To)
 		}
 	}

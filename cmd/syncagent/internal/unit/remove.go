@@ -30,9 +30,7 @@ func (s *Service) Remove(ctx context.Context, env *cli.Env) error {
 		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
 	}
-	if err := s.endClaim(state); err != nil { // a broken disk must not keep a service from being removed
-		env.Warn("the marker of %s still keeps other mirrors out: %v", s.To, err)
-	}
+	s.EndClaim(env, state)
 	if err := os.Remove(s.File()); err != nil {
 		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
 	}
@@ -94,14 +92,16 @@ func (s *Service) dropGenerations(state string) (err error) {
 	return err
 }
 
-// endClaim lets other mirrors have the directory or file of a stopped service.
-func (s *Service) endClaim(state string) (err error) {
+// EndClaim lets other mirrors have the directory or file of a stopped service. It only warns of a failure: a broken disk must not keep a
+// service from being removed.
+func (s *Service) EndClaim(env *cli.Env, state string) {
 	source := ""
 	if s.Kind == Mirror {
 		source = path.Clean(s.From)
 	}
 	for _, target := range s.Reported() {
-		err = errors.Join(err, mirror.EndClaim(state, source, target))
+		if err := mirror.EndClaim(state, source, target); err != nil {
+			env.Warn("the marker of %s may still keep other mirrors out: %v", target, err)
+		}
 	}
-	return err
 }

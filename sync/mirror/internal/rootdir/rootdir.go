@@ -1,5 +1,5 @@
 // Package rootdir opens the directory of a mirror, and makes sure that it is the one in the journal. A marker file in it has the
-// mirror's ID and prefix, and its lock keeps a second process out. A directory that does not fit is left untouched, with a
+// mirror's ID and prefix, and its lock keeps a second process out. A directory that does not fit keeps its files, and gives a
 // HaltError. Open may wait half a second for the lock.
 package rootdir
 
@@ -109,6 +109,9 @@ func Open(o Options) (*Root, error) {
 	if err := safepath.Check(o.Path); err != nil { // FS would refuse it, too, but that is no error that passes by itself
 		return nil, o.halt("%s", err)
 	}
+	if !o.ReadOnly { // even if this mirror halts: its application may still run
+		makeMarkersReadable(o.Path)
+	}
 	if own, _ := o.FS.(fsys.OS); !own.Shared() { // a file may have the name of one above
 		if up := markedAbove(o.FS, o.Path); up != "" {
 			return nil, o.halt("it lies in %s, which is a mirror itself; if that one has ended for good, remove %s", up, filepath.Join(up, layout.Marker))
@@ -146,9 +149,6 @@ func Open(o Options) (*Root, error) {
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
-	}
-	if !o.ReadOnly {
-		makeMarkersReadable(o.Path)
 	}
 	return r, nil
 }
