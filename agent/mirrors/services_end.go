@@ -10,7 +10,8 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// serviceEnd is how far a service had come when it stopped. Its alarm cannot say that: it comes later, and anew with each start of the agent.
+// serviceEnd is how far a service or a paused mirror had come when it stopped. Its alarm cannot say that: it comes later, and
+// anew with each start of the agent.
 type serviceEnd struct {
 	Time        time.Time `json:"time"`
 	FilesBehind bool      `json:"files_behind,omitempty"`
@@ -29,14 +30,24 @@ func (one *service) endAt(now time.Time) serviceEnd {
 var _ fleet.StoppedMirrors = (*Set)(nil)
 
 // Stopped implements fleet.StoppedMirrors.
-func (s *Set) Stopped() []*apiv1.StoppedMirror { return s.services.stopped() }
+func (s *Set) Stopped() []*apiv1.StoppedMirror {
+	all := s.services.stopped()
+	for _, m := range s.pauses.all() {
+		all = append(all, m.End.message(m.Prefix))
+	}
+	return all
+}
+
+func (end serviceEnd) message(prefix string) *apiv1.StoppedMirror {
+	return &apiv1.StoppedMirror{Prefix: prefix, Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused}
+}
 
 func (s *services) stopped() (all []*apiv1.StoppedMirror) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		if end := one.End; !end.Time.IsZero() {
-			all = append(all, &apiv1.StoppedMirror{Prefix: one.scope(), Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused})
+			all = append(all, end.message(one.scope()))
 		}
 	}
 	return all

@@ -72,6 +72,7 @@ type Set struct {
 	silence  *silence
 	waits    *waits
 	keeper   *keeper
+	pauses   *pauses
 	rollouts rolloutWatch
 	round    *trigger.Round
 	replaced pause.Signal // there is a next group
@@ -97,6 +98,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
+	s.pauses = openPauses(filepath.Join(c.DataDir, "pauses.json"), o.Log)
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
@@ -219,6 +221,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 	r := runner{all: all, prepare: s.prepare, disk: &s.disk, running: map[*Mirror]run{}}
 	for more := true; more; more = s.replaced.Wait(ctx) {
 		g := s.last()
+		s.pauses.note(s.current(), g, s.o.Store.AgentTime())
 		r.stopOthers(g)
 		s.mu.Lock()
 		s.now = g

@@ -1752,7 +1752,7 @@ type WaitRequest struct {
 	// The write's version; with an index it is that of the path.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Number of agents that hold each path and stay, this one among them. 0: hosts, or else all members that may read one of the paths, but for invited
-	// ones that have stopped.
+	// ones that have stopped. Above STAGE_STORED, each path must also reach the stage on so many of the answering hosts that mirror it, or on all of them.
 	Agents int32 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"`
 	// At most 10 minutes; absent: 10 seconds.
 	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -1900,7 +1900,11 @@ type WaitResponse struct {
 	// How far each of them is, this agent first.
 	Hosts []*HostProgress `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// With unchanged: the peer IDs of the hosts that may lack other versions. Empty: further requests would find nothing.
-	InDoubt       []string `protobuf:"bytes,5,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	InDoubt []string `protobuf:"bytes,5,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	// With agents and done, above STAGE_STORED: a path that no answering host mirrors, while some of its readers do not answer.
+	UnconfirmedPath string `protobuf:"bytes,6,opt,name=unconfirmed_path,json=unconfirmedPath,proto3" json:"unconfirmed_path,omitempty"`
+	// Names of the readers of such paths that do not answer.
+	SilentReaders []string `protobuf:"bytes,7,rep,name=silent_readers,json=silentReaders,proto3" json:"silent_readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1966,6 +1970,20 @@ func (x *WaitResponse) GetHosts() []*HostProgress {
 func (x *WaitResponse) GetInDoubt() []string {
 	if x != nil {
 		return x.InDoubt
+	}
+	return nil
+}
+
+func (x *WaitResponse) GetUnconfirmedPath() string {
+	if x != nil {
+		return x.UnconfirmedPath
+	}
+	return ""
+}
+
+func (x *WaitResponse) GetSilentReaders() []string {
+	if x != nil {
+		return x.SilentReaders
 	}
 	return nil
 }
@@ -10546,13 +10564,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tunchanged\x18\n" +
 	" \x01(\bR\tunchanged\x12\x19\n" +
 	"\bin_doubt\x18\v \x03(\tR\ainDoubt\x12\x19\n" +
-	"\bcatch_up\x18\f \x01(\tR\acatchUp\"\xa1\x01\n" +
+	"\bcatch_up\x18\f \x01(\tR\acatchUp\"\xf3\x01\n" +
 	"\fWaitResponse\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x16\n" +
 	"\x06stored\x18\x02 \x03(\tR\x06stored\x12\x18\n" +
 	"\alacking\x18\x03 \x03(\tR\alacking\x120\n" +
 	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\x12\x19\n" +
-	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\"\xb8\x02\n" +
+	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
+	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
+	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\"\xb8\x02\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +

@@ -44,6 +44,11 @@ func (d doubt) inFiles(p progress.PathVersion) bool {
 	})
 }
 
+// stoppedWith reports whether the only doubts about a path are those of mirrors that had this version when they stopped.
+func (d doubt) stoppedWith(p progress.PathVersion) bool {
+	return !d.inFiles(p) && slices.ContainsFunc(d.files, func(f fileDoubt) bool { return record.Covers(f.prefix, p.Path) })
+}
+
 // mirrorsBehind returns files_behind and commands_behind of a HostReport.
 func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (files, commands []string) {
 	for _, m := range mirrors {
@@ -52,7 +57,7 @@ func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (f
 			prefix = "/"
 		}
 		switch {
-		case m.GetState() == mirrorGone, m.GetState() == MirrorPaused: // stoppedOf or its alarm says since when
+		case m.GetState() == mirrorGone, m.GetState() == MirrorPaused: // stoppedOf says since when
 		case m.GetState() != mirrorOK, m.GetPending() > 0, m.GetWaits() != "", m.GetUnchecked() != "":
 			files = append(files, prefix)
 		case m.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED:
@@ -62,7 +67,7 @@ func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (f
 	return files, commands
 }
 
-// StoppedMirrors is Mirrors that know how far their services had come when they stopped.
+// StoppedMirrors is Mirrors that know how far their services and paused mirrors had come when they stopped.
 type StoppedMirrors interface {
 	Stopped() []*apiv1.StoppedMirror
 }
@@ -104,7 +109,13 @@ func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
 	}
 	for _, a := range r.GetAlarms() { // earlier releases send nothing else
 		switch a.GetCode() {
-		case alarmcode.MirrorGone, alarmcode.MirrorPaused, alarmcode.MirrorStalled: // it keeps the files that it had
+		case alarmcode.MirrorPaused: // a restart raises it again, so its time is not that of the pause
+			prefix := prefixOrRoot(a.GetPrefix())
+			describes := func(m *apiv1.StoppedMirror) bool { return prefixOrRoot(m.GetPrefix()) == prefix }
+			if !slices.ContainsFunc(r.GetStoppedMirrors(), describes) {
+				all = append(all, fileDoubt{prefix: prefix})
+			}
+		case alarmcode.MirrorGone, alarmcode.MirrorStalled: // it keeps the files that it had
 			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix()), after: a.GetSince().AsTime()})
 		case alarmcode.MirrorIncomplete, alarmcode.MirrorHeld, alarmcode.MirrorHalted, alarmcode.MirrorFailing, alarmcode.TriggerFailed:
 			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix())})
@@ -220,7 +231,8 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	if r.GetTimeout() == nil && stage == progress.StageTriggered {
 		timeout = min(timeout+l.splay, maxWait)
 	}
-	waiting, cancel := context.WithTimeout(ctx, timeout)
+	end := time.Now().Add(timeout)
+	waiting, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	followed := slices.Concat(l.hosts, elsewhere.of)
 	q.follow(waiting, followed, stage, final)
@@ -229,6 +241,9 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	}
 	out := caughtUp.answer(l.hosts, access.CallerOf(ctx), q.values.Store.Policy())
 	out.Done = done()
+	if stage > progress.StageStored && !caughtUp.reached() && elsewhere.reached() {
+		out = q.answerByPath(ctx, elsewhere, end, true)
+	}
 	out.InDoubt = l.inDoubt
 	return out, nil
 }

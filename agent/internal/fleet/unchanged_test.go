@@ -71,6 +71,7 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		"stopped refusing":    {report: stopped(&apiv1.StoppedMirror{Refused: true}), has: stored, want: triggered, asks: true, fails: true},
 		"stopped with files":  {report: stopped(&apiv1.StoppedMirror{Refused: true}), has: stored, want: mirrored},
 		"stopped after":       {report: alarm(alarmcode.MirrorGone, time.Hour), has: stored, want: mirrored},
+		"paused at some time": {report: alarm(alarmcode.MirrorPaused, time.Hour), has: stored, want: mirrored, asks: true, fails: true},
 		"stopped before":      {report: alarm(alarmcode.MirrorGone, -time.Hour), has: stored, want: mirrored, asks: true, fails: true},
 	} {
 		bubble.Test(t, func(t *testing.T) {

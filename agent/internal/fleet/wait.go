@@ -95,7 +95,8 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if r.Msg.GetTimeout() == nil && stage == progress.StageTriggered {
 		timeout = min(timeout+q.splay(ctx, hosts), maxWait)
 	}
-	waiting, cancelTimeout := context.WithTimeout(ctx, timeout-spent)
+	end := time.Now().Add(timeout - spent)
+	waiting, cancelTimeout := context.WithDeadline(ctx, end)
 	defer cancelTimeout()
 	q.follow(waiting, hosts, stage, goal.final)
 	if !goal.final() {
@@ -111,6 +112,9 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if othersUnknown && goal.reached() {
 		return nil, &api.Error{Code: api.CodeReplicas, Message: "this host has not synced with another one yet, so it does not know all hosts of its network",
 			Hint: "the others get the write when this host reaches one of them; `syncagent doctor` tries the addresses under bootstrap"}
+	}
+	if goal.copies > 0 && stage > progress.StageStored && goal.reached() {
+		return connect.NewResponse(q.answerByPath(ctx, goal, end, len(r.Msg.GetVersions()) > 0)), nil
 	}
 	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
 }
@@ -180,11 +184,7 @@ func (q *Querier) askAsCopies(hosts []*hostProgress, rights *acl.Policy) {
 // lastLook asks connected hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
 // a large write takes several questions, so a busy host would look like one that does not answer.
 func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
-	limit := lastAnswer
-	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)/2) // the caller must still get the answer
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeForLastLook(ctx))
 	defer cancel()
 	var all sync.WaitGroup
 	for _, h := range q.connected(slices.Clone(hosts)) {
@@ -206,6 +206,13 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 		})
 	}
 	all.Wait()
+}
+
+func timeForLastLook(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return min(lastAnswer, time.Until(end)/2) // the caller must still get the answer
+	}
+	return lastAnswer
 }
 
 // waitOf reads a request.

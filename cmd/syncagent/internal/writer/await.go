@@ -13,6 +13,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
 // An agent is asked about one part of the paths at a time. The result must not depend on how they are cut: a host need not read or
@@ -20,8 +21,10 @@ import (
 
 var (
 	errOlderAgent = errors.New("the agent is older than the request")
-	errNoDoubt    = errors.New("no host lacks anything") // ends checkUnchanged early
+	errEnough     = errors.New("the other parts cannot change the result") // ends eachPart early
 )
+
+const leftUnchanged = "values that this run left unchanged are "
 
 // Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
 func (w *Writer) Await(ctx context.Context) error {
@@ -44,7 +47,8 @@ func (w *Writer) Await(ctx context.Context) error {
 // awaitAll waits until the hosts have confirmed every version.
 func (a *awaiting) awaitAll(ctx context.Context, e *expected) error {
 	a.found = e.found()
-	a.several = e.parts() > 1
+	byUnchanged := !a.found && len(a.wait.GetHosts()) > 1 && a.unchanged.lines.Count > 0
+	a.several = e.parts() > 1 || byUnchanged
 	n := 0
 	err := e.eachPart(func(part []pathVersion) error {
 		n++
@@ -56,7 +60,55 @@ func (a *awaiting) awaitAll(ctx context.Context, e *expected) error {
 	if err != nil || a.excused == nil || a.enoughReached() {
 		return err
 	}
+	changesCovered := len(a.missed()) < len(a.wait.GetHosts())
+	if byUnchanged && changesCovered {
+		return a.awaitMissed(ctx)
+	}
 	return a.excused()
+}
+
+// awaitMissed judges the named hosts that had nothing to do with the writes. Each must confirm one part of the unchanged versions;
+// checkUnchanged covers the rest at less cost.
+func (a *awaiting) awaitMissed(ctx context.Context) error {
+	a.found = true
+	a.what = leftUnchanged
+	err := a.unchanged.eachPart(func(part []pathVersion) error {
+		if a.enoughReached() {
+			return errEnough
+		}
+		return a.awaitPart(ctx, part, a.missed())
+	})
+	switch {
+	case err != nil && !errors.Is(err, errEnough):
+		return err
+	case a.enoughReached():
+		return nil
+	}
+	return a.excused()
+}
+
+// creditStopped adds the named hosts to r.Stored whose mirror had a part before it was paused or stopped. It confirms nothing now.
+func (a *awaiting) creditStopped(ctx context.Context, part []pathVersion, r *apiv1.WaitResponse) {
+	var failed []string
+	for _, h := range r.GetHosts() {
+		if slices.Contains(a.missed(), h.GetPeerId()) && h.GetStage() >= apiv1.Stage_STAGE_STORED && h.GetError() != "" {
+			failed = append(failed, h.GetPeerId())
+		}
+	}
+	if len(failed) == 0 {
+		return
+	}
+	question := a.question(part, failed)
+	question.Unchanged = true
+	byReport, err := a.ask(ctx, question)
+	if err != nil || !byReport.GetDone() {
+		return
+	}
+	for _, h := range r.GetHosts() {
+		if slices.Contains(byReport.GetInDoubt(), h.GetPeerId()) { // else it has sent no report
+			r.Stored = append(r.Stored, h.GetName())
+		}
+	}
 }
 
 // checkUnchanged fails if a host that --wait requires answers, and lacks or has refused a version that the command has found in place.
@@ -72,9 +124,9 @@ func (a *awaiting) checkUnchanged(ctx context.Context) error {
 		case err != nil:
 			return err
 		case !r.GetDone():
-			return a.waitFailure(ctx, r, "values that this run left unchanged are ")
+			return a.waitFailure(ctx, r, leftUnchanged)
 		case len(r.GetInDoubt()) == 0:
-			return errNoDoubt
+			return errEnough
 		}
 		inDoubt = r.GetInDoubt()
 		return nil
@@ -82,7 +134,7 @@ func (a *awaiting) checkUnchanged(ctx context.Context) error {
 	switch {
 	case errors.Is(err, errOlderAgent):
 		a.env.Warn("--wait covers only what this run has written: the agent is too old to check unchanged values")
-	case !errors.Is(err, errNoDoubt):
+	case !errors.Is(err, errEnough):
 		return err
 	}
 	return nil
@@ -110,7 +162,8 @@ type awaiting struct {
 	*Writer
 	deadline time.Time
 	found    bool            // the current part has versions of any writes
-	several  bool            // there is more than one part
+	several  bool            // a host may have its work in another part
+	warned   bool            // about readers that do not answer
 	what     string          // names the current part in an error
 	reached  map[string]bool // the IDs of the hosts that have brought some path to the stage
 	excused  func() error    // reports the last part in which hosts had nothing to do; nil: there was none
@@ -118,8 +171,12 @@ type awaiting struct {
 
 // enoughReached reports whether each host that --wait needs has had work in some part.
 func (a *awaiting) enoughReached() bool {
-	missed := slices.ContainsFunc(a.wait.GetHosts(), func(id string) bool { return !a.reached[id] })
-	return !missed && len(a.reached) >= max(1, int(a.wait.GetAgents()))
+	return len(a.missed()) == 0 && len(a.reached) >= max(1, int(a.wait.GetAgents()))
+}
+
+// missed returns the named hosts that have had no work so far.
+func (a *awaiting) missed() []string {
+	return slices.DeleteFunc(slices.Clone(a.wait.GetHosts()), func(id string) bool { return a.reached[id] })
 }
 
 // awaitPart waits for some versions. Hosts are the named ones to wait for, if any.
@@ -139,6 +196,9 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 		return a.awaitEachHost(ctx, part, hosts)
 	case err != nil:
 		return err
+	}
+	if a.found && a.own.lines.Count > 0 {
+		a.creditStopped(ctx, part, r)
 	}
 	working := a.note(r, hosts)
 	if r.GetDone() {
@@ -198,7 +258,12 @@ func (a *awaiting) ask(ctx context.Context, question *apiv1.WaitRequest) (*apiv1
 	if a.env.Timeout == 0 && question.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
 		left = 0 // the agent knows how long the hosts delay their commands
 	}
-	return a.askWait(ctx, question, left)
+	r, err := a.askWait(ctx, question, left)
+	if silent := r.GetSilentReaders(); len(silent) > 0 && !a.warned {
+		a.warned = true
+		a.env.Warn("no host that answers has a mirror for %s; no answer from %s, which may have one", r.GetUnconfirmedPath(), cli.Some(silent))
+	}
+	return r, err
 }
 
 // note remembers which hosts have reached the stage. It reports whether one that matters has not, and may have a mirror for the part.

@@ -37,7 +37,8 @@ With --wait, the command returns when these hosts have the result, also if there
   mirrored    in the directories of its mirrors
   triggered   the commands that run after a change have succeeded
 
-Hosts without a mirror for the paths count only for stored. If the hosts need longer than --timeout
+Hosts without a mirror for the paths count only for stored. With N, each path must reach a later stage
+on N of the answering hosts that mirror it, or on all of them. If the hosts need longer than --timeout
 (10s; for triggered, the time of their splay, waves and probes is added) or a command fails, the
 exit code is 7, and the progress of each host is printed. After the timeout, hosts have one more
 second to say where they stand.`
@@ -171,11 +172,21 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 			f.Hint = "wait only for hosts that have a mirror for it (`syncagent hosts PATH` shows them), or use --for stored"
 		}
 	}
-	if unmirrored {
+	switch {
+	case unmirrored && len(r.GetHosts()) == 1 && w.foundedAlone(ctx):
+		f.Message += ": this host is alone, and has no mirror for it"
+		f.Hint = "it has met no other host yet; `syncagent status` names the addresses that do not answer: check their agents and firewalls"
+	case unmirrored:
 		f.Message += ": no agent has a mirror for it"
 		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one; " +
 			"a host runs those of a services file only after `syncagent services enable`"
 	}
 	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))
 	return f
+}
+
+// foundedAlone reports whether the agent has yet to meet another host of its network.
+func (w *Writer) foundedAlone(ctx context.Context) bool {
+	s, err := cli.Ask(ctx, w.env, w.agent.Agent.Status, &apiv1.StatusRequest{})
+	return err == nil && len(s.GetJoining()) > 0
 }
