@@ -3,6 +3,7 @@ package aclcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -64,11 +65,14 @@ func (r *roster) succession(word string) (*succession, error) {
 	case len(running) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no connected host is called %s", name).
 			WithHint("start the agent on the new host; `syncagent status` there says why it does not join")
+	case mayBeCut(name) && len(absent) > 0:
+		why := fmt.Sprintf("the policy keeps only %d characters of a name, so it cannot tell these hosts apart", record.MaxHeartbeatName)
+		return nil, refuseNamesakes(why, slices.Concat(running, absent)).WithHint("give the full name that `syncagent id` prints on the new host")
 	case len(running) > 1:
 		return nil, refuseNamesakes("several connected hosts are called "+name, running).
 			WithHint("stop the old host if it still runs; give the full name that `syncagent id` prints on the new one")
 	}
-	s, err := r.pair(running[0], absent)
+	s, err := r.pair(running[0], name, absent)
 	if s == nil {
 		return nil, err
 	}
@@ -92,18 +96,24 @@ func (r *roster) successionOf(heir acl.Identity, name string) (*succession, erro
 	if len(absent) == 0 && len(running) > 0 && r.mayInherit(heir.Key) {
 		return nil, refuseNamesakes("every other host called "+name+" is connected", running).WithHint("stop the old host first")
 	}
-	return r.pair(heir, absent)
+	return r.pair(heir, name, absent)
 }
 
-// pair finds the one host that heir replaces. A retired one counts only if all are retired.
-func (r *roster) pair(heir acl.Identity, absent []acl.Identity) (*succession, error) {
+// mayBeCut reports whether hosts with different names may have this plain name in the policy.
+func mayBeCut(name string) bool { return len(name) >= record.MaxHeartbeatName }
+
+// pair finds the one host that heir replaces. A retired one counts only if all are retired, or if it may be the only one with that name.
+func (r *roster) pair(heir acl.Identity, name string, absent []acl.Identity) (*succession, error) {
 	live := slices.DeleteFunc(slices.Clone(absent), func(id acl.Identity) bool { return !r.policy.Live(id.Key) })
-	if len(live) > 0 {
+	if len(live) > 0 && !mayBeCut(name) {
 		absent = live
 	}
 	switch {
 	case len(absent) == 0 || !r.mayInherit(heir.Key):
 		return nil, nil
+	case len(absent) > 1 && mayBeCut(name):
+		return nil, refuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
+			WithHint("give the full name of the old one as NAME: syncagent acl admit %s --replace", shell.Quote("identity NAME "+heir.Key.String()))
 	case len(absent) > 1:
 		return nil, refuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
 			WithHint("give the full name of the one to replace, and retire the others")
