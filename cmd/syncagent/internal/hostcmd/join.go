@@ -202,7 +202,12 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 		env.Note(format, args...)
 	}
 	cfg := old
-	if err := checkOtherInvitation(cfg, t); err != nil {
+	err := checkOtherInvitation(cfg, t)
+	switch {
+	case errors.Is(err, errInvitationEnded) && cfg.HasStore() && userfile.IsRegular(cfg.IdentityFile()): // a pod runs join at each start
+		env.Warn("%v; this host keeps the one that it has", err)
+		t.invitation = nil
+	case err != nil:
 		return err
 	}
 	known, noToken := LoadToken(old)
@@ -263,6 +268,8 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 	return nil
 }
 
+var errInvitationEnded = errors.New("the invitation expired")
+
 // checkOtherInvitation refuses a further invitation that could have no effect on this host.
 func checkOtherInvitation(cfg config.Config, t joinToken) error {
 	known, err := cfg.ReadInvitation()
@@ -273,7 +280,7 @@ func checkOtherInvitation(cfg config.Config, t joinToken) error {
 		return api.Errorf(api.CodePrecondition, "the settings in %s have another invitation", cfg.File).
 			WithHint("replace it there, and restart the agent; or give this host a group: syncagent acl admit NAME --group @GROUP")
 	case err == nil && t.Expired(time.Now()):
-		return api.Errorf("bad_token", "the invitation expired at %s", t.Expires.UTC().Format(time.RFC3339)).WithHint("this host keeps the one that it has")
+		return api.Errorf("bad_token", "%w at %s", errInvitationEnded, t.Expires.UTC().Format(time.RFC3339)).WithHint("this host keeps the one that it has")
 	}
 	return nil
 }

@@ -68,21 +68,27 @@ type delivery struct {
 
 func partOf(h *host) string { return strings.TrimRight(h.name, "12") }
 
-func newDelivery(t *testing.T, narrow bool, trouble string) *delivery {
+// foundedFleet returns a network with room for some hosts, of which only ci is there.
+func foundedFleet(t *testing.T, places int) *fleet {
 	dir, err := os.MkdirTemp("", "wait") // the name of a test is too long for a socket
 	must(t, err)
-	f := &fleet{t: t, dir: dir, network: wire.New(4, time.Millisecond, 1)}
+	f := &fleet{t: t, dir: dir, network: wire.New(places, time.Millisecond, 1)}
 	t.Cleanup(func() {
 		f.stopAll()
 		f.network.Close()
 		time.Sleep(time.Minute) // a bubble must outlive its goroutines
 		must(t, os.RemoveAll(dir))
 	})
-	d := &delivery{fleet: f, narrow: narrow, source: map[string]string{}}
 	f.depot = f.newHost("ci")
 	f.depot.run("init", "--name", "ci", "--listen", wire.TCPAddress(f.depot.place))
 	f.depot.start()
 	f.depot.identify()
+	return f
+}
+
+func newDelivery(t *testing.T, narrow bool, trouble string) *delivery {
+	f := foundedFleet(t, 4)
+	d := &delivery{fleet: f, narrow: narrow, source: map[string]string{}}
 	names := []string{"web1", "web2", "db1"}
 	rules := "identity ci " + f.depot.key + "\nci peer\nci / rw\n"
 	for _, name := range names {
@@ -101,7 +107,7 @@ func newDelivery(t *testing.T, narrow bool, trouble string) *delivery {
 	d.db = f.hosts[3]
 	d.configure(d.db, "paused: false", "paused: false, splay: 500ms")
 	d.edit(treeParts)
-	f.depot.run("import", filepath.Join(dir, "conf"), "/conf", "--wait", "all", "--for", "triggered")
+	f.depot.run("import", filepath.Join(f.dir, "conf"), "/conf", "--wait", "all", "--for", "triggered")
 	time.Sleep(time.Second)
 	d.trouble = trouble
 	switch trouble {
