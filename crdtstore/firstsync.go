@@ -3,7 +3,6 @@ package crdtstore
 import (
 	"context"
 
-	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -23,7 +22,7 @@ func (s *Store) AwaitFirstSync(ctx context.Context) {
 // ConcludeFirstSync returns when the store shows all blocks that have come, by the policy that has come, and has them on disk. The result
 // has the last version of each path that this host has written, and which that policy does not allow.
 func (s *Store) ConcludeFirstSync(ctx context.Context) (voided map[string]record.Version, err error) {
-	if err := s.loop.RunTask(ctx, func(*apply.Turn) error { return nil }); err != nil { // admissions are judged before a task
+	if err := s.loop.AwaitDue(ctx); err != nil {
 		return nil, err
 	}
 	n, err := s.judgedSnapshot(ctx)

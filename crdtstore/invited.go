@@ -11,6 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 )
@@ -147,7 +148,7 @@ func (s *Store) Admit(ctx context.Context, host record.PublicKey, block []byte) 
 	}
 	p := s.Policy()
 	if g, _ := p.Guest(host); !g.Until.IsZero() {
-		return wrongClock(s.AgentTime().Sub(g.Seen), "behind")
+		return wrongClock(g.Seen.Sub(s.AgentTime()))
 	}
 	if !p.Member(host) {
 		return fmt.Errorf("%w: the policy names this host or its name, or the group of the invitation may not replicate", ErrInvitation)
@@ -155,9 +156,9 @@ func (s *Store) Admit(ctx context.Context, host record.PublicKey, block []byte) 
 	return nil
 }
 
-// wrongClock refuses a host for its clock. Only this text reaches that host, so it has the remedy.
-func wrongClock(by time.Duration, way string) error {
-	return fmt.Errorf("%w: this host's clock is %s %s; set it, and the host joins within two minutes", ErrInvitation, by.Round(time.Second), way)
+// wrongClock refuses a host whose clock is so far ahead.
+func wrongClock(ahead time.Duration) error {
+	return fmt.Errorf("%w: %w", ErrInvitation, firstsync.ClockError{Ahead: ahead})
 }
 
 // checkFirst checks what the rules for policies cannot: they must give the same result everywhere, whatever the time.
@@ -178,7 +179,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 			return fmt.Errorf("%w: a first block with something else than an admission, or of another network", record.ErrFormat)
 		}
 		if ahead := time.UnixMilli(w.HLC.Milli()).Sub(now); ahead > admissionAhead {
-			return wrongClock(ahead, "ahead")
+			return wrongClock(ahead)
 		}
 		for _, i := range p.File().Invitations() {
 			if i.Key == w.Author && !p.Revoked(i.Key) {

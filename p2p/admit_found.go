@@ -36,6 +36,7 @@ const (
 //   - This host is a bootstrap host: the members of a network would have dialled it by now. It knows that if it finds its own key at one
 //     of the addresses, or another host without a network has dialled it.
 //   - Every host that takes a connection at a bootstrap address, has called or is connected says that it has no network either.
+//   - For foundAfter, the kernel has had a route to another bootstrap host, if there is one. Without a route, silence says nothing.
 //
 // Its goroutine is run. Its state is atomic.
 type founder struct {
@@ -53,6 +54,9 @@ type founder struct {
 	wake  pause.Signal // a survey is due
 	named atomic.Bool  // the bootstrap addresses have the peer ID of this host, or there are none
 	last  atomic.Pointer[[]answer]
+
+	unrouted    atomic.Pointer[string]    // see unroutedOf
+	routedSince atomic.Pointer[time.Time] // nil: it has never lacked a route
 }
 
 // answer is a host that has taken a connection at a bootstrap address.
@@ -124,7 +128,9 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	asked := time.Now()
 	answers, allBusy := fo.askOneIfCrowded(ctx)
 	if !allBusy {
-		answers = fo.survey(ctx, fo.gate.Bootstrap())
+		var trips []trip
+		answers, trips = fo.survey(ctx, fo.gate.Bootstrap())
+		fo.noteRoutes(unroutedOf(trips))
 		allBusy = len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
 	}
 	fo.last.Store(&answers)
@@ -135,11 +141,22 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))
 		return
 	}
-	due := ctx.Err() == nil && time.Since(began) >= foundAfter
+	since := *cmp.Or(fo.routedSince.Load(), &began)
+	due := ctx.Err() == nil && time.Since(since) >= foundAfter && fo.withoutRoute() == ""
 	if due && fo.isCandidate() && fo.obstacle() == "" {
 		fo.found()
 	}
 }
+
+// noteRoutes takes the result of unroutedOf. When a route appears, the members need their time to call.
+func (fo *founder) noteRoutes(unrouted string) {
+	if unrouted == "" && fo.withoutRoute() != "" {
+		fo.routedSince.Store(new(time.Now()))
+	}
+	fo.unrouted.Store(&unrouted)
+}
+
+func (fo *founder) withoutRoute() string { return *cmp.Or(fo.unrouted.Load(), new("")) }
 
 func (fo *founder) found() {
 	if fo.stages.arrive(firstsync.Alone) {
@@ -154,12 +171,12 @@ func (fo *founder) askOneIfCrowded(ctx context.Context) (answers []answer, enoug
 	if !fo.handshaker.crowded.Load() || len(targets) == 0 {
 		return nil, false
 	}
-	answers = fo.survey(ctx, targets[:1])
+	answers, _ = fo.survey(ctx, targets[:1])
 	return answers, slices.ContainsFunc(answers, func(a answer) bool { return !fo.hasNoNetwork(a.id) })
 }
 
 // survey meets the hosts at some bootstrap addresses.
-func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answers []answer) {
+func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answers []answer, trips []trip) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	ask := func(t peeraddr.Target, place string) {
@@ -168,23 +185,29 @@ func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answe
 		if !fo.gate.IsMember(id) || !slices.Contains(fo.answers(), answer{t.Text, id}) { // one handshake tells it that it is sought
 			id, err = fo.admission.meet(ctx, t, place)
 		}
-		if id == "" && errors.As(err, new(nethost.NobodyError)) {
-			return
-		}
+		nobody := id == "" && errors.As(err, new(nethost.NobodyError))
 		mu.Lock()
 		defer mu.Unlock()
-		answers = append(answers, answer{t.Text, id})
+		trips = append(trips, trip{addr: t.Text, place: place, self: id == fo.self.PeerID(), noRoute: nobody && nethost.NoRoute(err)})
+		if !nobody {
+			answers = append(answers, answer{t.Text, id})
+		}
 	}
 	for _, t := range targets {
 		asking.Go(func() {
-			places, _ := fo.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+			places, err := fo.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+			if nethost.NoRoute(err) {
+				mu.Lock()
+				trips = append(trips, trip{addr: t.Text, noRoute: true})
+				mu.Unlock()
+			}
 			for _, place := range places {
 				asking.Go(func() { ask(t, place) })
 			}
 		})
 	}
 	asking.Wait()
-	return answers
+	return answers, trips
 }
 
 // answers returns those of the last survey.
@@ -239,17 +262,25 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 	stage, obstacle := fo.stages.stage(), fo.obstacle()
 	connected := len(fo.sessions.members()) > 0
 	o.Answered = connected || obstacle != "" || stage == firstsync.Synced
-	o.Founding = fo.isCandidate() || connected && stage == firstsync.Alone
+	unrouted := fo.withoutRoute()
+	o.Founding = fo.isCandidate() && unrouted == "" || connected && stage == firstsync.Alone
 	o.Looking = stage == firstsync.Alone && fo.admission.isMember() && fo.last.Load() == nil
+	o.Reached = fo.handshaker.greeted.Load()
 	o.Lines = fo.dialer.Unanswered()
 	switch {
 	case stage == firstsync.Synced || !fo.admission.isMember():
+	case fo.stages.awaitsClock():
+		o.Founding = false
+		o.Lines = append(o.Lines, "this host's clock is more than ten minutes behind that of its peers, so it would hide their values: set the clock that is wrong")
 	case stage == firstsync.Joining && connected:
 		o.Lines = append(o.Lines, "this host is fetching the values")
 	case stage == firstsync.Joining:
 		o.Lines = append(o.Lines, "this host has met the network before, and waits for one of its members")
 	case obstacle != "":
 		o.Lines = append(o.Lines, obstacle)
+	case unrouted != "":
+		o.Lines = append(o.Lines, "this host founds no network while it has no route to "+unrouted,
+			"to found one on purpose: add "+fo.ownAddress()+" to bootstrap on this host, take the other addresses out until it is ready, and run syncagent reload")
 	case o.Founding:
 		o.Lines = append(o.Lines, "a bootstrap host founds the network in a few seconds, unless a member shows up")
 	case fo.stages.own.ExpectsMembers():

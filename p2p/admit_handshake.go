@@ -75,6 +75,7 @@ type handshaker struct {
 	reached     atomic.Int64 // see taken
 	refuserBase atomic.Pointer[time.Time]
 	sought      atomic.Bool // see isSought
+	greeted     atomic.Bool // another host has taken the name of this one
 	crowded     atomic.Bool // the last handshake was slow, as it is when many new hosts ask at once
 }
 
@@ -206,6 +207,9 @@ func (h *handshaker) readProof(ctx context.Context, s sec.SecureConn) error {
 		return nil //nolint:nilerr // the connection ends here if the peer has none
 	}
 	if err := h.replica.Admit(ctx, key, block); err != nil {
+		if theirs, ok := errors.AsType[firstsync.ClockError](err); ok { // it is worded for the peer
+			err = firstsync.ClockError{Ahead: -theirs.Ahead}
+		}
 		return unprovenError{fmt.Errorf("%s came by an invitation, which this host does not accept from it: %w", key, err)}
 	}
 	return nil
@@ -225,6 +229,7 @@ func (h *handshaker) asStranger(ctx context.Context, s sec.SecureConn) error {
 	if _, err := io.ReadFull(s, answer); err != nil {
 		return err
 	}
+	h.greeted.Store(true)
 	if answer[0] == onlyName {
 		return errOlderPeer
 	}

@@ -45,7 +45,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		limits: limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
 		joins:  make(chan chan<- bool), rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
 	}
-	n.stages = stages{own: o.FirstSync, sessions: sessions, wakeSyncer: pause.NewSignal(), log: log}
+	n.stages = stages{own: o.FirstSync, sessions: sessions, replica: replica, wakeSyncer: pause.NewSignal(), log: log}
 	n.rush = &rush{replica: replica, book: book}
 
 	// The connections.

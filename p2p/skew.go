@@ -26,11 +26,13 @@ func (s *session) noteTime(milli int64) {
 
 // skew returns a peer's agent time minus ours at this moment: ours may have been set since the peer sent its own. The caller
 // holds s.mu.
-func (n *Node) skew(s *session) time.Duration {
+func (n *Node) skew(s *session) time.Duration { return s.skewFrom(n.replica) }
+
+func (s *session) skewFrom(own Replica) time.Duration {
 	if s.clockBase.IsZero() {
 		return 0
 	}
-	return s.clockBase.Add(uptime()).Sub(n.replica.AgentTime())
+	return s.clockBase.Add(uptime()).Sub(own.AgentTime())
 }
 
 // RefuserSkew returns the agent time of the last member that refused this host's invitation minus ours, or zero if that is unknown.

@@ -68,7 +68,7 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 		}
 		r.missing = nil // more than a gap is missing: in ascending height nothing has to be parked
 	}
-	isFirst := sy.stages.isNew() && s.peerStage() == firstsync.Synced // before the question: it may get there while it answers
+	isFirst := sy.stages.isFirst(s) // before the question: it may get there while it answers
 	for _, part := range codec.EncodeVector(sy.replica.Vector(s.key)) {
 		if err := f.Write(codec.FrameVector, part); err != nil {
 			return r, err

@@ -213,7 +213,10 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 		if !s.urgent && len(s.gaps) == 0 {
 			ready = later(ready, rested)
 		}
-		if sy.stages.isNew() && s.stage == firstsync.Synced && !s.syncing { // also if it has the same blocks
+		offersFirst := sy.stages.isNew() && s.stage == firstsync.Synced && !s.syncing
+		if offersFirst && sy.stages.lagsBehind(s) {
+			next = min(next, clockPoll)
+		} else if offersFirst { // also if it has the same blocks
 			ready, due = s.syncRetry.after, true
 		}
 		last := s.lastStart

@@ -141,5 +141,6 @@ type Outlook struct {
 	Founding bool     // it is a bootstrap host, or connected to another new one: within seconds it founds the network, or joins one
 	Looking  bool     // it has yet to find that out
 	Answered bool     // another host is there
+	Reached  bool     // another host has taken a handshake, though it may not have admitted this one
 	Lines    []string // for people: what the host waits for
 }

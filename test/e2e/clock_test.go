@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,8 +127,19 @@ func TestNewHostIn1970(t *testing.T) {
 	f.StartWith(process.Everything)
 	right.Must("put", "/a", "1", "--wait", "all", "--timeout", process.Patience.String())
 	process.Eventually(t, func() error { return alarmsAre(wrong, "clock-off") })
+	if s := wrong.Status(); !s.GetNotSynced() || !strings.Contains(strings.Join(s.GetJoining(), " "), "set the clock") {
+		t.Errorf("it hides the values, and does not wait for its clock: %v", s)
+	}
 	clock.correct(t, wrong)
-	process.Eventually(t, func() error { return wrong.Shows("/a", "1") })
+	process.Eventually(t, func() error {
+		if wrong.Status().GetNotSynced() {
+			return fmt.Errorf("%s is still new", wrong.Name)
+		}
+		return nil
+	})
+	if err := wrong.Shows("/a", "1"); err != nil {
+		t.Error(err)
+	}
 	process.Eventually(t, func() error { return alarmsAre(wrong) })
 }
 
