@@ -386,6 +386,7 @@ func (r *running) serveFront(ctx context.Context) error {
 		group.Go(func() error { return s.ServePlain(ctx, r.http) })
 	}
 	group.Go(func() error { return repeat(ctx, guardInterval, voided.look) })
+	group.Go(func() error { return r.explainNoPolicy(ctx) })
 	group.Go(func() error { return r.mirrors.Run(ctx) })
 	group.Go(func() error { return r.indexes.Run(ctx) })
 	group.Go(func() error { return r.responder().HandOverWithdrawn(ctx) })
@@ -440,7 +441,7 @@ func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
 		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
-		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet, Joining: r.joining}
+		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet, Joining: r.joining, NoPolicyHint: r.noPolicyHint}
 }
 
 func (r *running) ownStore() staging.Store {

@@ -16,6 +16,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
+	"syncagent/internal/pause"
 )
 
 // checkMembership raises an alarm when the policy in force, which may be nil, does not let this host replicate: nobody else
@@ -69,16 +70,56 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 		alarms.Raise(alarmcode.NoPolicy, "", "no key in admins has signed a policy of this host: nothing can be read or written; "+
 			"correct admins, or sign one with a new key on one host: syncagent acl log, then syncagent acl revert SERIAL --admin-key FILE")
 	default:
-		message := "no policy yet: nothing can be read or written, and peers are not connected"
-		if len(r.config.Bootstrap) == 0 {
-			message += "; bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)"
-		}
-		advice := r.agent.howToAdmit(nil)
-		if r.invitation.Key != nil {
-			advice = r.invitationAdvice()
-		}
-		alarms.Raise(alarmcode.NoPolicy, "", message+"; "+advice)
+		r.raiseNoPolicy()
 	}
+}
+
+// awaitsPolicy reports whether this host has never had a policy.
+func (r *running) awaitsPolicy() bool {
+	return r.store.Policy() == nil && len(r.store.PolicyLog()) == 0
+}
+
+// explainNoPolicy keeps the alarm up to date until the first policy has come.
+func (r *running) explainNoPolicy(ctx context.Context) error {
+	for pause.ForBeat(ctx, time.Second) && r.awaitsPolicy() {
+		r.raiseNoPolicy()
+	}
+	return nil
+}
+
+func (r *running) raiseNoPolicy() {
+	why, advice := r.wayToPolicy()
+	r.agent.alarms.RaiseFor(why, alarmcode.NoPolicy, "", "no policy yet: nothing can be read or written, and peers are not connected; "+advice)
+	if r.store.Policy() != nil { // it has come meanwhile
+		r.agent.alarms.Clear(alarmcode.NoPolicy, "")
+	}
+}
+
+// wayToPolicy says what a host without a policy waits for. Why is the cause of the alarm.
+func (r *running) wayToPolicy() (why, advice string) {
+	outlook := r.node.Outlook()
+	lines := outlook.Lines
+	if len(r.agent.currentConfig().Bootstrap) == 0 {
+		lines = append(lines, "bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)")
+	}
+	switch {
+	case r.invitation.Key != nil:
+		why, advice = cause.Unreached, r.invitationAdvice()
+	case r.config.NetworkToken != "" && len(outlook.Lines) > 0 && !outlook.Reached: // such a fleet names its keys in advance
+		why, advice = cause.Unreached, "this host gets the policy once it reaches a member"
+	default:
+		advice = r.agent.howToAdmit(nil)
+	}
+	return why, strings.Join(append(lines, advice), "; ")
+}
+
+// noPolicyHint is the advice of wayToPolicy, or "" if that does not apply.
+func (r *running) noPolicyHint() string {
+	if !r.awaitsPolicy() {
+		return ""
+	}
+	_, advice := r.wayToPolicy()
+	return advice
 }
 
 // recheckNames is checkNames for settings that have not changed. Only the users and groups of this host may have.

@@ -55,7 +55,7 @@ var answers = map[Code]struct {
 	CodeInternal: {connect.CodeInternal, http.StatusInternalServerError, "the agent's log says more"},
 	CodeNotFound: {connect.CodeNotFound, http.StatusNotFound, ""},
 	CodeNoPolicy: {connect.CodePermissionDenied, http.StatusForbidden,
-		"to admit this host, run syncagent acl admit NAME on the host with the admin key"},
+		"syncagent status on the host says what it waits for: an admin, or an answer of a member"},
 	CodeDenied: {connect.CodePermissionDenied, http.StatusForbidden,
 		"`syncagent acl can NAME read PATH`, or write, says which rules count; an admin changes them with `syncagent acl apply`"},
 	CodePrecondition: {connect.CodeFailedPrecondition, http.StatusPreconditionFailed,

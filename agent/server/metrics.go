@@ -167,7 +167,7 @@ func (o observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		o.s.answered(ctx, methodOf(r.Spec()), false, err, time.Since(start))
 		if err != nil {
-			return nil, toConnect(err)
+			return nil, toConnect(o.s.explain(ctx, err))
 		}
 		switch answer := response.Any().(type) {
 		case *apiv1.GetResponse, *apiv1.ListResponse: // they are many, and have only text that the store has checked
@@ -187,7 +187,7 @@ func (o observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) connec
 		}
 		o.s.answered(ctx, methodOf(c.Spec()), true, err, time.Since(start))
 		if err != nil {
-			return toConnect(err)
+			return toConnect(o.s.explain(ctx, err))
 		}
 		return nil
 	}

@@ -142,7 +142,7 @@ func (s *Server) raw(w http.ResponseWriter, r *http.Request, serve func(http.Res
 	err := serve(w, r)
 	cutOff := errors.Is(err, errCutOff)
 	if err != nil && !cutOff {
-		writeHTTPError(w, err)
+		writeHTTPError(w, s.explain(r.Context(), err))
 	}
 	method := "raw other"
 	switch r.Method {

@@ -21,6 +21,25 @@ spec:
         runAsUser: 65532 # the --owner of the mirror in daemonset.yaml
         runAsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: files # on a new node, the pod may start before the mirror has written
+          image: busybox
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 1' TERM
+              echo waiting for /certs/tls.crt and /certs/tls.key
+              until [ -s /certs/tls.crt ] && [ -s /certs/tls.key ]; do sleep 1; done
+          resources:
+            requests: {cpu: 1m, memory: 4Mi}
+            limits: {memory: 32Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: certs, mountPath: /certs, readOnly: true}
       containers:
         - name: app # like nginx or haproxy, it writes a pid file, and reads its files at the start and on SIGHUP
           image: busybox

@@ -22,6 +22,9 @@ var (
 		Means: "this host has no policy yet: nothing can be read or written",
 		Hint: "on the host with the admin key: syncagent acl admit NAME; after a change of `admins`: syncagent acl log, then acl " +
 			"revert SERIAL --admin-key FILE",
+		ByCause: map[string]string{
+			cause.Unreached: "this host has to reach a member: check the agents and firewalls at the bootstrap addresses; syncagent doctor tries them",
+		},
 	})
 	NoMember = define(Kind{
 		Code:  "no-member",

@@ -45,6 +45,7 @@ const (
 	Retired    = "retired"     // it has retired that key
 	Unlisted   = "unlisted"    // it does not name this host
 	RunsTwice  = "runs-twice"  // it sees two agents with the identity of one member
+	Unreached  = "unreached"   // it has no policy, and needs a member for that, not an admin
 	WrongClock = "wrong-clock" // the clock of this host, or of its peers, is wrong
 	TimeAhead  = "time-ahead"  // the clock is right, but agent time is ahead of it
 )

@@ -49,6 +49,10 @@ func TestFleet(t *testing.T) {
 				"web2: systemctl start syncagent",
 		},
 		example{begins: "web3$ syncagent hosts"},
+		example{
+			begins: "sed -i", on: "web1",
+			then: "web1: ! grep ^first_policy fleet/syncagent.yaml\nweb1: syncagent config check --config fleet/syncagent.yaml",
+		},
 		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
 		example{begins: "#cloud-config", except: "so does cloud-init"},
 		example{begins: "web2$ syncagent config check"},

@@ -41,6 +41,8 @@ type Responder struct {
 	Unmet func() bool
 	// Joining says to people what a host waits for while it is Unmet. It may be nil.
 	Joining func() []string
+	// NoPolicyHint says what a host without a policy waits for, or returns "". It may be nil.
+	NoPolicyHint func() string
 }
 
 const faultLeaving = "it is leaving, so its copy does not count"
