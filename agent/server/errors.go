@@ -1,8 +1,6 @@
 package server
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -15,7 +13,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
-	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 )
 
@@ -25,16 +22,6 @@ func infoOf(err error) *apiv1.ErrorInfo {
 	info := &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
 	api.RepairText(info)
 	return info
-}
-
-// explain tells a caller who controls the agent what it waits for, if an error says that it has no policy.
-func (s *Server) explain(ctx context.Context, err error) error {
-	if !errors.Is(err, crdtstore.ErrNoPolicy) || s.service.NoPolicyHint == nil || !access.CallerOf(ctx).Control {
-		return err
-	}
-	e := *kv.ErrorOf(err)
-	e.Hint = cmp.Or(s.service.NoPolicyHint(), e.Hint)
-	return &e
 }
 
 // toConnect returns the error that Connect sends, with an ErrorInfo as its detail.

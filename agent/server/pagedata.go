@@ -154,7 +154,7 @@ func (v *pageData) judge() {
 	case !v.GetReady():
 		v.State, v.Explanation = "starting", "It does not serve yet, or no longer."
 	case v.GetPolicySerial() == 0:
-		v.State, v.Explanation = "unadmitted", "It has no policy yet: nothing can be read or written; "+HowToAdmit(v.GetName(), v.GetPeerId())
+		v.State, v.Explanation = "unadmitted", "It has no policy yet: nothing can be read or written; "+wayToPolicy(v.StatusResponse)
 	case v.GetPaused():
 		v.State, v.Explanation = "paused", "All connections are closed until syncagent peers resume."
 	case v.GetNotSynced():
