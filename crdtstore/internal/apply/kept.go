@@ -98,7 +98,7 @@ func (t *Turn) spareKept(p *pathState) error {
 			slices.SortFunc(p.result.Wants, func(a, b *view.Slot) int { return b.Version.Compare(a.Version) })
 		}
 		p.result.Expires(s, t.now)
-		t.setTimer((t.now/hour+1)*hour, p.key) // the next run may not keep it
+		t.setTimer(reviewFrom(t.now+1, p.key), p.key) // the next run may not keep it
 	}
 	p.result.Drops = drops
 	return nil
