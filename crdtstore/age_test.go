@@ -293,3 +293,25 @@ func TestAge_ReaderFollowsTheWritersFirstRenewal(t *testing.T) {
 		t.Errorf("an expired renewal is %s", got)
 	}
 }
+
+func TestAge_CompactionOfAnInvitedHostReadsNoOtherChain(t *testing.T) {
+	t.Parallel()
+	const blocks = 300
+	n := newTestNet(t, 1)
+	a, busy, invited := n.start("a", nil), n.agedHost("b", day), n.agedHost("web", day)
+	a.apply(n.inviting(1))
+	now := a.AgentTime()
+	a.takeAll(busy.Publish(busy.Puts(aged.Series{Path: "/busy", Every: day / blocks}, now.Add(-day), now), aged.Single))
+	sightings := invited.Invited(testKey("invitation"), "web", now.Add(-day), now)
+	a.takeAll(invited.Publish(sightings, aged.Single))
+	a.judgeAdmissions()
+	read := a.rowsRead(func() {
+		a.takeAll(invited.Compact(now, sightings))
+		if _, err := a.compactor.Compact(t.Context(), false); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if read > 2*blocks { // measuring passes each slot once, and a block has two rows
+		t.Errorf("%d rows are read", read)
+	}
+}

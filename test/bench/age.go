@@ -132,7 +132,7 @@ func (b *backend) compact() []record.Parcel {
 // addBackends gives a host what backends of some age publish. They have compacted at evenly spread times, if they are old enough.
 func (h agedHost) addBackends(age time.Duration) (all []*backend) {
 	count, now := scaled(agedBackends), time.Now()
-	withStore(h.Host, h.token, nil, func(_ *crdtstore.Store, ingest func([]record.Parcel)) {
+	withStore(h.Host, h.token, nil, func(s *crdtstore.Store, ingest func([]record.Parcel)) {
 		for i := range count {
 			host, sightings := h.invite(i, age)
 			began := now.Add(-age)
@@ -147,8 +147,19 @@ func (h agedHost) addBackends(age time.Duration) (all []*backend) {
 			ingest(b.renewUntil(now))
 			all = append(all, b)
 		}
+		awaitSweep(s)
 	})
 	return all
+}
+
+// awaitSweep waits until a store has dropped the chains that were replaced.
+func awaitSweep(s *crdtstore.Store) {
+	for {
+		time.Sleep(2 * time.Second) // a sweep begins a second after its mark
+		if s.Compacting().Doing == "" {
+			return
+		}
+	}
 }
 
 // steppedClock stands still until it is moved.
@@ -179,9 +190,7 @@ func (h agedHost) hourOf(all []*backend) (took time.Duration) {
 			clock.passed.Add(int64(step))
 			ingest(parcels)
 		}
-		for sweeps := true; sweeps; sweeps = s.Compacting().Doing != "" {
-			time.Sleep(2 * time.Second) // a sweep begins a second after its mark
-		}
+		awaitSweep(s)
 		took = processorTime() - before
 		if shown := s.Stats().Entries; shown != int64(len(all)) {
 			measured.Fatalf("%d of %d backends are shown", shown, len(all))

@@ -52,15 +52,27 @@ func olderFirst(a, b chain.ID) int {
 }
 
 func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64, caughtUp int64) (freed int64, err error) {
-	left, relayed := false, false
+	left := false
+	var relayed []record.ID // in the present window
 	read := func(b *record.Block) error {
-		relayed = relayed || slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return w.Sig != nil })
+		for _, w := range b.Writes {
+			if w.Sig != nil {
+				relayed = append(relayed, w.ID())
+			}
+		}
 		return nil
 	}
 	err = c.eachWindow(v, []span{{id, 1, replaced}}, read, func(w *window) error {
-		if err := c.flagElsewhere(v, w, id.Origin, relayed); err != nil {
+		if err := c.flagElsewhere(v, w, id.Origin, false); err != nil {
 			return err
 		}
+		// The chain of every invited host has its admission, and repeats it. That is no reason to read all blocks.
+		if slices.ContainsFunc(relayed, func(write record.ID) bool { return !w.flagged(write) }) {
+			if err := c.flagElsewhere(v, w, id.Origin, true); err != nil {
+				return err
+			}
+		}
+		relayed = relayed[:0]
 		size, stays, err := c.sweepWindow(do, v, *w, caughtUp)
 		freed, left = freed+size, left || stays
 		return err
@@ -112,14 +124,14 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (
 	return freed, left, err
 }
 
-// flagElsewhere flags the writes of a window that also stand in a block which is not replaced. Only writes that clients signed can stand
-// in chains of other origins; relayed says whether the window may have any.
-func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, relayed bool) error {
+// flagElsewhere flags the writes of a window that also stand in a block which is not replaced. It looks at the chains of their origin or,
+// with foreign set, at all others. Only writes that clients signed can stand there.
+func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, foreign bool) error {
 	var others []span
 	d := c.loop.Chains.Load()
 	for id, end := range d.Ends {
 		from := d.Marks[id].Seq + 1
-		if (id.Origin == origin || relayed) && end.Seq >= from {
+		if (id.Origin != origin) == foreign && end.Seq >= from {
 			others = append(others, span{id, from, end.Seq})
 		}
 	}
