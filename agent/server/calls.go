@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -77,7 +76,7 @@ func checkStreamFormat(r *http.Request) error {
 		return nil
 	}
 	name := strings.ReplaceAll(strings.TrimPrefix(r.URL.Path, "/"), "/", ".")
-	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name)) // Connect answers an unknown call
+	found, _ := findSymbol(protoreflect.FullName(name)) // Connect answers an unknown call
 	method, ok := found.(protoreflect.MethodDescriptor)
 	if !ok || !method.IsStreamingServer() && !method.IsStreamingClient() {
 		return nil

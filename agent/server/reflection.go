@@ -49,15 +49,15 @@ func (s reflection) respond(r *reflectionv1.ServerReflectionRequest) *reflection
 		return out
 	case *reflectionv1.ServerReflectionRequest_FileByFilename:
 		var file protoreflect.FileDescriptor
-		file, err = fileByPath(q.FileByFilename)
+		file, err = findFile(q.FileByFilename)
 		if err == nil {
 			files, err = withImports(file)
 		}
 	case *reflectionv1.ServerReflectionRequest_FileContainingSymbol:
-		var file protoreflect.FileDescriptor
-		file, err = fileBySymbol(protoreflect.FullName(q.FileContainingSymbol))
+		var symbol protoreflect.Descriptor
+		symbol, err = findSymbol(protoreflect.FullName(q.FileContainingSymbol))
 		if err == nil {
-			files, err = withImports(file)
+			files, err = withImports(symbol.ParentFile())
 		}
 	}
 	if err != nil {
@@ -75,26 +75,22 @@ func (s reflection) respond(r *reflectionv1.ServerReflectionRequest) *reflection
 // healthFile is not in the global registry, where a program that embeds the agent may have the same names from grpc-go.
 var healthFile = healthv1.File_agent_api_health_v1_health_proto
 
-func fileByPath(path string) (protoreflect.FileDescriptor, error) {
+func findFile(path string) (protoreflect.FileDescriptor, error) {
 	if path == healthFile.Path() {
 		return healthFile, nil
 	}
 	return protoregistry.GlobalFiles.FindFileByPath(path)
 }
 
-func fileBySymbol(name protoreflect.FullName) (protoreflect.FileDescriptor, error) {
+func findSymbol(name protoreflect.FullName) (protoreflect.Descriptor, error) {
+	if !strings.HasPrefix(string(name), string(healthFile.Package())) {
+		return protoregistry.GlobalFiles.FindDescriptorByName(name)
+	}
 	var health protoregistry.Files
 	if err := health.RegisterFile(healthFile); err != nil {
 		return nil, err
 	}
-	symbol, err := health.FindDescriptorByName(name)
-	if err != nil {
-		symbol, err = protoregistry.GlobalFiles.FindDescriptorByName(name)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return symbol.ParentFile(), nil
+	return health.FindDescriptorByName(name)
 }
 
 // withImports returns the descriptors of a file and of all files that it imports. Only those of the API are served.

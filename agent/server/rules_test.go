@@ -181,7 +181,7 @@ func TestEveryCallHasARule(t *testing.T) {
 	})
 	who, handler := whoCalls(t, s), s.fullHandler()
 	streams, calls := map[string]bool{}, map[string]bool{} // calls: true for those of services
-	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
+	addCalls := func(f protoreflect.FileDescriptor) bool {
 		if strings.HasPrefix(string(f.Package()), "connectext.grpc.reflection") {
 			return true // served by two other names
 		}
@@ -193,7 +193,9 @@ func TestEveryCallHasARule(t *testing.T) {
 			}
 		}
 		return true
-	})
+	}
+	protoregistry.GlobalFiles.RangeFiles(addCalls)
+	addCalls(healthFile)
 	for _, version := range []string{"v1", "v1alpha"} {
 		call := "/grpc.reflection." + version + ".ServerReflection/ServerReflectionInfo"
 		calls[call], streams[call] = true, true
