@@ -282,7 +282,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 			return staged{}, err
 		}
 	}
-	next := pl.succeed(i)
+	next := pl.inheritedAttrs(i)
 	i.Base.Kept = next.kept
 	i.Desired.Mode = next.kept.ModeFor(i.Desired)
 	temp := layout.TempBeside(at)

@@ -182,7 +182,7 @@ func (s *session) isTaken(i plan.Item) bool {
 
 // attrChanges describes what a write does to the mode and owner of the file that is there. Stays says that it changes nothing at all.
 func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, stays bool) {
-	next := s.succeed(i)
+	next := s.inheritedAttrs(i)
 	if !next.old.Valid {
 		if info, err := s.dir.top.Lstat(next.at); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			return []string{fmt.Sprintf("a symbolic link becomes a file with mode %04o", next.kept.ModeFor(i.Desired))}, false

@@ -184,7 +184,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 // keptOf returns what later versions keep of a file that is published with this mode.
 func (pub *publisher) keptOf(i plan.Item, mode uint16) plan.Kept {
 	i.Desired = pub.o.desiredOf(File{Mode: mode})
-	next := pub.succeed(i)
+	next := pub.inheritedAttrs(i)
 	if i.WasThere() { // a later file may only wait for the secret of another host
 		next.sameContent(i.Desired)
 	}

@@ -25,8 +25,8 @@ type succession struct {
 	kept  plan.Kept
 }
 
-// succeed looks at the file of an item, and decides what its next version keeps.
-func (at *site) succeed(i plan.Item) succession {
+// inheritedAttrs looks at the file of an item, and decides what its next version keeps.
+func (at *site) inheritedAttrs(i plan.Item) succession {
 	i.Base, i.HasBase = at.j.Base(i.Path) // the item of a conflict may lack it
 	s := succession{at: i.Path, first: !isOwn(i), kept: at.j.Kept(i.Path)}
 	if at.dir.hasLive() && (!s.first || at.dir.isLink(layout.First(i.Path))) {

@@ -143,7 +143,7 @@ func (l *Loop) awaitRoom(store func() error) error {
 		if refused || waited {
 			l.Refusals.Note(err, l.Clock.Milli())
 		}
-		if !refused || l.ending == nil {
+		if !refused || !l.isRunning() {
 			return err
 		}
 		l.lookAtDisk()

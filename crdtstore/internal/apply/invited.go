@@ -171,7 +171,7 @@ func (t *Turn) noteSighting(w *record.Write, slot record.Slot) {
 		u.admitted[seen.Host] = true
 	}
 	hosts := len(t.policy.Guests())
-	if hosts < manyHosts || w.Author == l.Self || l.ending == nil {
+	if hosts < manyHosts || w.Author == l.Self || !l.isRunning() {
 		l.invitedJudged = 0
 		return
 	}

@@ -163,3 +163,6 @@ func (l *Loop) Parked() (lacks record.Digest, waiting bool) {
 	}
 	return lacks, l.parked.Dropped > 0
 }
+
+// isRunning reports whether Run takes the turns. A simulation takes them one by one instead.
+func (l *Loop) isRunning() bool { return l.ending != nil }

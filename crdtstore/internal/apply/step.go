@@ -88,7 +88,7 @@ func (t *Turn) finishAndStore() error {
 	}
 	finished := make(chan error, 1)
 	finish := func() { finished <- t.finish() }
-	if t.loop.ending == nil {
+	if !t.loop.isRunning() {
 		finish()
 	} else {
 		go finish()
