@@ -110,6 +110,9 @@ func trialsOf(f *fleet, withSystemd bool) (all []*trial) {
 		if f.rejoins() && !asksOwnStore { // each start takes time, and the other new host runs these rows
 			continue
 		}
+		if f.roundTrip > 0 {
+			r = r.withUsualTimeouts()
+		}
 		for runs := 1; runs <= 2; runs++ {
 			needed := runs == 2 || r.effect != nil
 			if f.rejoins() {
@@ -121,6 +124,13 @@ func trialsOf(f *fleet, withSystemd bool) (all []*trial) {
 		}
 	}
 	return all
+}
+
+// withUsualTimeouts returns the row for a star. A value that the hub may not read takes seconds there.
+func (r row) withUsualTimeouts() *row {
+	r.line = strings.NewReplacer("--timeout 2s", "--timeout 10s", "--timeout 3s", "--timeout 10s").Replace(r.line)
+	r.request = strings.ReplaceAll(r.request, `"timeout":"1s"`, `"timeout":"10s"`)
+	return &r
 }
 
 func (tr *trial) prefix() string { return "/t/" + tr.name }
