@@ -37,10 +37,10 @@ func TestDialsThatNeverSucceedBecomeRare(t *testing.T) {
 }
 
 func TestG11_SomeMembersNeverRest(t *testing.T) {
-	moved := afterTenMinutes(10, 1, neverMet)
+	moved := afterTenMinutes(12, 1, neverMet)
 	moved.members[1].addrs = []ma.Multiaddr{ma.StringCast("/ip4/192.0.2.2/tcp/7424")}
 	for name, w := range map[string]*world{
-		"it was reached at this address": afterTenMinutes(10, 1, proven),
+		"it was reached at this address": afterTenMinutes(12, 1, proven),
 		"this host has no other way":     afterTenMinutes(2, 0, neverMet),
 		"it has a new address":           moved,
 	} {
