@@ -18,6 +18,7 @@ import (
 
 // An import that changes one value may leave a million as they are, and a host may still refuse one of those. Asking every host about
 // each would take minutes. So a host first sends its report, and is asked only about the versions that the report leaves in doubt.
+// Deletes are always in doubt, because a healthy mirror leaves a file there that it did not write.
 
 // States of an apiv1.Mirror.
 const (
@@ -30,6 +31,9 @@ type doubt struct {
 	store bool        // its store may lack any
 	files []fileDoubt // its mirrors may not have brought these to the stage
 	splay time.Duration
+
+	reported bool                          // the host has sent a report
+	deletes  map[progress.PathVersion]bool // their files may still be there
 }
 
 // fileDoubt is about the versions below a prefix that were written after some time.
@@ -47,6 +51,34 @@ func (d doubt) inFiles(p progress.PathVersion) bool {
 // stoppedWith reports whether the only doubts about a path are those of mirrors that had this version when they stopped.
 func (d doubt) stoppedWith(p progress.PathVersion) bool {
 	return !d.inFiles(p) && slices.ContainsFunc(d.files, func(f fileDoubt) bool { return record.Covers(f.prefix, p.Path) })
+}
+
+// inMirrors reports whether the answer of the host's mirrors about a version counts.
+func (d doubt) inMirrors(p progress.PathVersion) bool {
+	return d.inFiles(p) || d.deletes[p] && !d.stoppedWith(p)
+}
+
+// deletesAmong returns the versions that need a file to be gone at a stage.
+func (q *Querier) deletesAmong(placed []progress.PathVersion, stage progress.Stage) (map[progress.PathVersion]bool, error) {
+	deletes := map[progress.PathVersion]bool{}
+	if stage == progress.StageStored {
+		return deletes, nil
+	}
+	snap, err := q.values.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for _, p := range placed {
+		shown, visible, err := snap.Shown(p.Path)
+		if err != nil {
+			return nil, err
+		}
+		if !visible && shown == p.Version {
+			deletes[p] = true
+		}
+	}
+	return deletes, nil
 }
 
 // mirrorsBehind returns files_behind and commands_behind of a HostReport.
@@ -136,7 +168,7 @@ func prefixOrRoot(text string) string {
 // doubtOf asks a host for its report. One that does not answer is in no doubt: it is not waited for.
 func (q *Querier) doubtOf(ctx context.Context, host record.PublicKey, own *apiv1.HostReport, stage progress.Stage) doubt {
 	if host == q.own.Self {
-		return doubt{files: fileDoubts(own, stage), splay: splayOf(own)}
+		return doubt{files: fileDoubts(own, stage), splay: splayOf(own), reported: true}
 	}
 	r, err := q.own.askReport(ctx, host)
 	if errors.Is(err, p2p.ErrNoReport) {
@@ -147,7 +179,7 @@ func (q *Querier) doubtOf(ctx context.Context, host record.PublicKey, own *apiv1
 	}
 	sameBlocks := r.GetBlocks() == own.GetBlocks() || q.own.peer(host).GetEqual()
 	complete := sameBlocks && r.GetMissingEntries() == 0 && r.GetPolicySerial() == own.GetPolicySerial()
-	return doubt{store: !complete, files: fileDoubts(r, stage), splay: splayOf(r)}
+	return doubt{store: !complete, files: fileDoubts(r, stage), splay: splayOf(r), reported: true}
 }
 
 func splayOf(r *apiv1.HostReport) time.Duration {
@@ -159,14 +191,14 @@ func (q *Querier) lackedBy(ctx context.Context, host record.PublicKey, placed []
 	rights := q.values.Store.Policy()
 	asked := &hostProgress{key: host}
 	for _, p := range placed {
-		if (d.store || d.inFiles(p)) && rights.MayReadPath(host, p.Path) {
+		if (d.store || d.inMirrors(p)) && rights.MayReadPath(host, p.Path) {
 			asked.placed = append(asked.placed, p)
 		}
 	}
 	answer, _ := q.ask(ctx, asked, progress.StageNone) // only what it answers counts against it
 	for i, r := range answer.Of {
 		p := asked.placed[i]
-		if r.Stage < progress.StageStored || r.Stage < stage && !r.Unmirrored && d.inFiles(p) {
+		if r.Stage < progress.StageStored || r.Stage < stage && !r.Unmirrored && d.inMirrors(p) {
 			lacked = append(lacked, p)
 		}
 	}
@@ -181,7 +213,11 @@ type lag struct {
 }
 
 // findLag asks all hosts at the same time.
-func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []progress.PathVersion, stage progress.Stage) (l lag) {
+func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []progress.PathVersion, stage progress.Stage) (l lag, err error) {
+	deletes, err := q.deletesAmong(placed, stage)
+	if err != nil {
+		return l, err
+	}
 	if crowd, ok := q.own.Peers.(Crowd); ok {
 		crowd.DialRest(ctx) // first, because a host that answers late is not waited for
 	}
@@ -195,12 +231,15 @@ func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []p
 			ctx, cancel := q.withPatience(ctx, h.key, defaultWait)
 			defer cancel()
 			doubts[i] = q.doubtOf(forReport, h.key, own, stage)
+			if doubts[i].reported {
+				doubts[i].deletes = deletes
+			}
 			h.placed = q.lackedBy(ctx, h.key, placed, doubts[i], stage)
 		})
 	}
 	all.Wait()
 	for i, h := range hosts {
-		if doubts[i].store || len(doubts[i].files) > 0 {
+		if doubts[i].store || len(doubts[i].files) > 0 || len(doubts[i].deletes) > 0 {
 			l.inDoubt = append(l.inDoubt, h.key.String())
 		}
 		if len(h.placed) > 0 {
@@ -208,7 +247,7 @@ func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []p
 			l.splay = max(l.splay, doubts[i].splay)
 		}
 	}
-	return l
+	return l, nil
 }
 
 // waitUnchanged is Wait for versions that the caller has found in place.
@@ -220,7 +259,10 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	if only := r.GetInDoubt(); len(only) > 0 {
 		hosts = slices.DeleteFunc(hosts, func(h *hostProgress) bool { return !slices.Contains(only, h.key.String()) })
 	}
-	l := q.findLag(ctx, hosts, placed, stage)
+	l, err := q.findLag(ctx, hosts, placed, stage)
+	if err != nil {
+		return nil, err
+	}
 	if len(l.hosts) == 0 {
 		return &apiv1.WaitResponse{Done: ctx.Err() == nil, InDoubt: l.inDoubt}, nil
 	}

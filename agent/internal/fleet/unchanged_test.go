@@ -13,6 +13,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fake"
+	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
@@ -54,10 +55,16 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		report      *apiv1.HostReport
 		has, want   progress.Stage
 		copies      int32
+		deleted     bool
 		asks, fails bool
 	}{
 		"silent":              {want: triggered},
 		"healthy":             {report: &apiv1.HostReport{}, want: triggered},
+		"deleted file stays":  {report: &apiv1.HostReport{}, deleted: true, has: stored, want: mirrored, asks: true, fails: true},
+		"deleted file gone":   {report: &apiv1.HostReport{}, deleted: true, has: mirrored, want: mirrored, asks: true},
+		"delete only stored":  {report: &apiv1.HostReport{}, deleted: true},
+		"delete and silent":   {deleted: true, want: mirrored},
+		"delete and stopped":  {report: stopped(&apiv1.StoppedMirror{}), deleted: true, has: stored, want: mirrored},
 		"lacks it":            {report: &apiv1.HostReport{MissingEntries: 1}, asks: true, fails: true},
 		"lacks another":       {report: &apiv1.HostReport{MissingEntries: 1}, has: stored, want: triggered, asks: true},
 		"lacks blocks":        {report: &apiv1.HostReport{Blocks: -1}, asks: true, fails: true},
@@ -77,6 +84,9 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			others := &reporting{stage: c.has}
 			h := newHost(t, others)
+			if c.deleted {
+				h.store.Events = []crdtstore.Event{{Type: crdtstore.EventDelete, Item: crdtstore.Item{Path: "/p/x", Version: version}}}
+			}
 			if c.report != nil {
 				differences, _ := proto.Marshal(c.report)
 				others.report = append(h.own.Report(h.own.Self), differences...) // later fields win

@@ -115,7 +115,16 @@ func (a *awaiting) creditStopped(ctx context.Context, part []pathVersion, r *api
 func (a *awaiting) checkUnchanged(ctx context.Context) error {
 	a.found = true
 	var inDoubt []string
+	noDoubt := false
+	untilDeletes := a.unchanged.lines.Count - a.unchanged.deletes
 	err := a.unchanged.eachPart(func(part []pathVersion) error {
+		deletesBegin := 0 <= untilDeletes && untilDeletes < len(part)
+		untilDeletes -= len(part)
+		if deletesBegin { // even a host that has all values may still have a deleted file
+			inDoubt = nil
+		} else if noDoubt {
+			return nil
+		}
 		question := a.question(part, a.wait.GetHosts())
 		question.Unchanged = true
 		question.InDoubt = inDoubt
@@ -125,19 +134,16 @@ func (a *awaiting) checkUnchanged(ctx context.Context) error {
 			return err
 		case !r.GetDone():
 			return a.waitFailure(ctx, r, leftUnchanged)
-		case len(r.GetInDoubt()) == 0:
-			return errEnough
 		}
 		inDoubt = r.GetInDoubt()
+		noDoubt = len(inDoubt) == 0
 		return nil
 	})
-	switch {
-	case errors.Is(err, errOlderAgent):
+	if errors.Is(err, errOlderAgent) {
 		a.env.Warn("--wait covers only what this run has written: the agent is too old to check unchanged values")
-	case !errors.Is(err, errEnough):
-		return err
+		return nil
 	}
-	return nil
+	return err
 }
 
 // CatchUp returns when the agent knows all that the hosts of --wait have below a prefix. Only then does an empty list hold for them, too.

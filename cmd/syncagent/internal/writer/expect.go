@@ -13,8 +13,9 @@ import (
 
 // expected is versions that --wait is for: either the writes of this command, or versions that were there already.
 type expected struct {
-	lines  Spool           // "VERSION PATH"; the paths of one write follow each other
-	writes map[string]bool // the versions of this command's writes, without an index
+	lines   Spool           // "VERSION PATH"; the paths of one write follow each other
+	writes  map[string]bool // the versions of this command's writes, without an index
+	deletes int             // so many of the last lines are deletes that were there already
 }
 
 // found reports whether the versions were there already.
@@ -79,15 +80,20 @@ func (w *Writer) Expect(path, version string) {
 }
 
 // ExpectListed is Expect for the entries of a list that the command covers. Values that expire, or have, are no lasting state.
+// A list of deletes must come last.
 func (w *Writer) ExpectListed(ctx context.Context, r *apiv1.ListRequest, covers func(*apiv1.Entry) bool) error {
 	if !w.Waits() {
 		return nil
 	}
+	before := w.unchanged.lines.Count
 	_, err := w.env.Agent().Entries(ctx, r, func(e *apiv1.Entry) error {
 		if e.GetExpires() == nil && covers(e) {
 			w.Expect(e.GetPath(), e.GetVersion())
 		}
 		return nil
 	})
+	if r.GetDeleted() {
+		w.unchanged.deletes += w.unchanged.lines.Count - before
+	}
 	return err
 }
