@@ -9,7 +9,7 @@ import (
 
 // The history has only the ends of a run of renewals (view.Thin). This file says what that means for a past moment.
 
-// findRuns notes whether a path of a list shows a renewal. It reports whether l.then lies inside a run whose versions have expired,
+// findRuns notes whether a path of a list is renewed. It reports whether l.then lies inside a run whose versions have expired,
 // and then moves it to one that is held, or to nil: the gaps there hide nothing that could be restored.
 func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun bool, err error) {
 	shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return l.slot != nil && s.Version == l.slot.Version })
@@ -49,7 +49,7 @@ func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun b
 	}
 	inRun = expired && above.HasTTL() && (below != nil || above.Over(n.now))
 	if inRun {
-		l.then = below
+		l.then, l.renewed = below, true
 	}
 	return inRun, nil
 }

@@ -29,7 +29,7 @@ type listed struct {
 	read  bool
 	item  *Item // nil: nothing
 
-	renewed bool // for Changed: slot has a TTL, and so has the version before it, of the same author
+	renewed bool // for Changed: slot continues a run of renewals, or the moment lies inside one
 }
 
 func (l *listed) place() (p view.Place) {
