@@ -44,7 +44,7 @@ func TestG11_SomeMembersNeverRest(t *testing.T) {
 		"this host has no other way":     afterTenMinutes(2, 0, neverMet),
 		"it has a new address":           moved,
 	} {
-		w.revive(w.members)
+		w.revive(w.members[1:2])
 		w.run(7 * time.Second)
 		if !w.connected[w.members[1].id] {
 			t.Errorf("%s: not connected", name)
