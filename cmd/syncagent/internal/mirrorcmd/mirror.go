@@ -173,6 +173,9 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if f.service != "" {
 		return startMirrorService(ctx, env, client, prefix, dir, f)
 	}
+	if f.dryRun && f.stateDir == "" && env.Server.Address == "" {
+		f.stateDir = stateOfService(prefix, dir) // without that journal, it could not tell the service's files from others
+	}
 	if err := f.onThisHost(newHostName(ctx, client, &f.fileFlags), &prefix, &dir); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"encoding/json"
+	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -72,6 +73,21 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	s.From = host.expand(s.From)
 	s.To = host.expand(s.To)
 	return noteService(cmd, env, &s, target.path)
+}
+
+// stateOfService returns the state directory of the mirror service with these arguments; empty if this user sees no such service.
+func stateOfService(prefix, dir string) string {
+	dir, _ = filepath.Abs(dir)    // mirrorSettings reports that error
+	services, _ := unit.ReadAll() // only root may read them, and their journals
+	for _, s := range services {
+		if s.Kind != unit.Mirror || path.Clean(s.From) != prefix || filepath.Clean(s.To) != dir {
+			continue
+		}
+		if state, err := s.StateDir(); err == nil {
+			return state
+		}
+	}
+	return ""
 }
 
 // errOfGroup refuses a change by hand, which the host would undo.

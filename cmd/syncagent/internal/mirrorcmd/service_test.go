@@ -160,6 +160,27 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	}
 }
 
+func TestDryRunReadsTheJournalOfTheService(t *testing.T) {
+	fakeSystemd(t)
+	t.Chdir(t.TempDir())
+	elsewhere := t.TempDir()
+	for name, args := range map[string]string{"keys": "/keys keys", "jobs": "/jobs jobs --state-dir " + elsewhere} {
+		if installed, says := makeService(t, name, args); !installed {
+			t.Fatal(says)
+		}
+	}
+	for _, tc := range []struct{ prefix, dir, want string }{
+		{"/keys", "keys/", unit.JournalsBelow(unit.State + "/keys")},
+		{"/jobs", "jobs", elsewhere},
+		{"/jobs", "keys", ""},
+		{"/keys", "other", ""},
+	} {
+		if got := stateOfService(tc.prefix, tc.dir); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
 func TestServiceOnANewHostWarnsThatItWritesNothingYet(t *testing.T) {
 	fakeSystemd(t)
 	dir := t.TempDir()

@@ -22,7 +22,7 @@ func (s *Service) Remove(ctx context.Context, env *cli.Env) error {
 	if err := Disable(ctx, s.Unit()); err != nil {
 		return err
 	}
-	state, err := s.state()
+	state, err := s.StateDir()
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (s *Service) DefaultState() string {
 	return JournalsBelow(filepath.Join(State, s.Name))
 }
 
-// state returns the state directory of a service that has its file.
-func (s *Service) state() (string, error) {
+// StateDir returns the state directory of a service that has its file.
+func (s *Service) StateDir() (string, error) {
 	text, err := os.ReadFile(s.File())
 	return cmp.Or(variableIn(text, s.VariableOf("state-dir")), s.DefaultState()), err
 }
