@@ -39,6 +39,7 @@ type hostProgress struct {
 	waiting string            // why its files wait for other hosts
 	whole   bool              // placed is one write, and only its first path was asked for
 	asCopy  bool              // a path counts only if the host holds it and stays
+	limit   time.Duration     // of follow, with patience for a slow line; 0: none
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -73,7 +74,7 @@ func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progre
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		all.Go(func() {
-			last, err := q.ask(ctx, h, want)
+			last, err := q.askWithinLimit(ctx, h, want)
 			mu.Lock()
 			defer mu.Unlock()
 			h.last, h.err = last, err
@@ -83,6 +84,15 @@ func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progre
 		})
 	}
 	all.Wait()
+}
+
+func (q *Querier) askWithinLimit(ctx context.Context, h *hostProgress, want progress.Stage) (progress.Progress, error) {
+	if h.limit == 0 {
+		return q.ask(ctx, h, want)
+	}
+	ctx, cancel := q.withPatience(ctx, h.key, h.limit)
+	defer cancel()
+	return q.ask(ctx, h, want)
 }
 
 // ask follows one host.

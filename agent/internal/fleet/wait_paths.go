@@ -17,7 +17,7 @@ import (
 // A host answers when it is done with all paths of a question, or is stuck with any. The step therefore goes in rounds, and each asks only
 // about the paths that are still short.
 
-// firstRound is the time limit of the first round. It doubles, so that a host on a slow line gets to answer.
+// firstRound is how long a host on a LAN has in the first round. It doubles, so that a busy host gets to answer.
 const firstRound = time.Second
 
 // pathTally counts the mirrors that have brought each path to a stage.
@@ -105,13 +105,16 @@ func (q *Querier) tallyPaths(ctx context.Context, g goal, end time.Time, found b
 			reachable = append(reachable, h.key)
 		}
 		asked := q.connected(t.open(), reachable...)
+		for _, h := range asked {
+			h.limit = limit
+		}
 		before := len(t.settled)
 		left := time.Until(end)
 		late := left <= 0 || ctx.Err() != nil
 		if late {
 			q.askRound(ctx, t, asked, progress.StageNone, timeForLastLook(ctx))
 		} else {
-			q.askRound(ctx, t, asked, t.stage, min(limit, left))
+			q.askRound(ctx, t, asked, t.stage, left)
 		}
 		if found {
 			q.creditStopped(ctx, t, asked)
@@ -123,9 +126,11 @@ func (q *Querier) tallyPaths(ctx context.Context, g goal, end time.Time, found b
 	}
 }
 
-func (q *Querier) askRound(ctx context.Context, t *pathTally, hosts []*hostProgress, want progress.Stage, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func (q *Querier) askRound(ctx context.Context, t *pathTally, hosts []*hostProgress, want progress.Stage, left time.Duration) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	end := time.AfterFunc(left, cancel) // withPatience would stop short of a deadline
+	defer end.Stop()
 	q.follow(ctx, hosts, want, func() bool {
 		t.note(hosts)
 		return !slices.ContainsFunc(hosts, t.awaitsHost)
