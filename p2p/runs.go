@@ -81,11 +81,12 @@ func (r *runs) note(member record.PublicKey, id codec.RunID, addr string, now ti
 	}
 }
 
-// find returns the sighting with the run and witness of fresh, which it adds if there is none. The caller holds mu.
+// find returns the sighting with the run and witness of fresh, which it adds if there is none. Another member gets one sighting, whatever
+// the run, so that its inventions cannot crowd out what this host sees. The caller holds mu.
 func (r *runs) find(member record.PublicKey, fresh sighting) *sighting {
 	all := r.seen[member]
 	for _, a := range all {
-		if a.id == fresh.id && a.witness == fresh.witness {
+		if a.witness == fresh.witness && (a.id == fresh.id || a.witness != "") {
 			return a
 		}
 	}

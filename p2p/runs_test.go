@@ -39,6 +39,22 @@ func TestOnlyRunsThatLiveTogetherAreCopies(t *testing.T) {
 	}
 }
 
+func TestInventedRunsHideNoCopy(t *testing.T) {
+	r, now := runs{seen: map[record.PublicKey][]*sighting{}}, time.Now()
+	var member record.PublicKey
+	for id := range codec.RunID(maxSightings) {
+		r.find(member, sighting{id: 100 + id, witness: "liar", first: now, last: now})
+	}
+	for range 4 {
+		now = now.Add(10 * time.Second)
+		r.note(member, 1, "a", now)
+		r.note(member, 2, "b", now)
+	}
+	if got := r.overlapping(now)[member]; len(got) != 2 {
+		t.Errorf("%q, want both places", got)
+	}
+}
+
 func TestCopyAtAnotherSite(t *testing.T) {
 	testslow.Mark(t)
 	for name, c := range map[string]struct {
