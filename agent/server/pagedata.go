@@ -86,6 +86,7 @@ type pageHost struct {
 
 	alarms    []*apiv1.Alarm
 	lastHeard time.Time // if it is away; zero: not known
+	stopped   bool      // it is an invited host that has signed off
 }
 
 // pagePrefix is a first segment and how many entries lie below it.
@@ -202,6 +203,7 @@ func (p *pageHost) describe(h *apiv1.Host) {
 	p.Behind, p.Problems = api.HostBehind(h), api.HostProblems(h, false)
 	p.Version = cmp.Or(p.Version, h.GetVersion())
 	p.Serial = cmp.Or(p.Serial, h.GetReport().GetPolicySerial())
+	p.stopped = h.GetStopped()
 	p.lastHeard = timeOf(h.GetLastHeard())
 	if alarms := h.GetReport().GetAlarms(); len(alarms) > 0 {
 		p.setAlarms(alarms)

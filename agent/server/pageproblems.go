@@ -66,6 +66,10 @@ func (p *pageHost) cases() (all []pageCase) {
 		all = append(all, c)
 	}
 	if about, is := stateProblems[p.State]; is {
+		if p.stopped { // many of these must not hide one that has failed
+			about.text = "its agent was stopped"
+			about.hint = "that is usual for invited hosts that come and go; --wait all skips them"
+		}
 		all = append(all, pageCase{Host: p.Name, Text: about.text, Since: p.lastHeard, kind: p.State, level: "warn", hint: about.hint})
 	}
 	return all
@@ -78,7 +82,7 @@ func timeOf(t *timestamppb.Timestamp) time.Time {
 	return t.AsTime()
 }
 
-// problemsOf returns the rows for these hosts. Hosts that are away come first: they take one row, and alarms may take many.
+// problemsOf returns the rows for these hosts. Hosts that are away come first: they take two rows at most, and alarms may take many.
 func problemsOf(hosts []pageHost) (rows []pageProblem) {
 	var all []pageCase
 	for _, h := range hosts {

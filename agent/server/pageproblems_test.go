@@ -8,6 +8,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
 )
 
@@ -19,26 +20,28 @@ func pageOf(words string) *pageData {
 		h := &apiv1.Host{Name: fmt.Sprint(i), PeerId: fmt.Sprint(i)}
 		if code, message, is := strings.Cut(word, ":"); is {
 			word = "alarm"
-			h.Report = &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: code, Message: message}}}
+			h.Report = &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: code, Message: message, Prefix: "/"}}}
 		}
+		word, h.Stopped = strings.CutSuffix(word, "-stopped")
 		h.State = apiv1.HostState(apiv1.HostState_value["HOST_STATE_"+strings.ToUpper(word)])
 		hosts = append(hosts, h)
 		if i > 0 {
 			s.Peers = append(s.Peers, &apiv1.Peer{PeerId: h.PeerId, Connected: i == 1, Equal: true})
 		}
 	}
-	return newPageData(s, hosts)
+	return newPageData(s, fleet.SeenBy(hosts, func(string) bool { return true }))
 }
 
 func TestPageCountsAndGroupsProblems(t *testing.T) {
 	for hosts, want := range map[string]string{
-		"ok ok ok":               "synced/ok",
-		"ok ok away away":        "2 away/warn; away 2 3",
-		"ok silent behind":       "1 silent, 1 behind/warn; behind 2; silent 1",
-		"ok x:a":                 "alarm on 1 host/bad; x 1",
-		"x:a x:a away":           "alarm on 2 hosts, 1 away/bad; away 2; x 0 1",
-		"ok behind x:a x:b x:b":  "alarm on 3 hosts, 1 behind/bad; x 3 4; x 2; behind 1",
-		"ok x:a x:b x:c x:d y:a": "alarm on 5 hosts/bad; x 1 2 3 4; y 5",
+		"ok ok ok":                "synced/ok",
+		"ok ok away away":         "2 away/warn; away 2 3",
+		"ok ok away-stopped away": "2 away/warn; away 2; away 3",
+		"ok silent behind":        "1 silent, 1 behind/warn; behind 2; silent 1",
+		"ok x:a":                  "alarm on 1 host/bad; x 1",
+		"x:a x:a away":            "alarm on 2 hosts, 1 away/bad; away 2; x 0 1",
+		"ok behind x:a x:b x:b":   "alarm on 3 hosts, 1 behind/bad; x 3 4; x 2; behind 1",
+		"ok x:a x:b x:c x:d y:a":  "alarm on 5 hosts/bad; x 1 2 3 4; y 5",
 	} {
 		v := pageOf(hosts)
 		got := v.State + "/" + v.Level

@@ -54,7 +54,7 @@ func SeenBy(hosts []*apiv1.Host, mayRead func(prefix string) bool) []*apiv1.Host
 	out := make([]*apiv1.Host, len(hosts))
 	for i, h := range hosts {
 		out[i] = &apiv1.Host{Name: h.Name, PeerId: h.PeerId, Version: h.Version, State: h.State, Error: h.Error, Behind: h.Behind,
-			FollowsHandovers: h.FollowsHandovers, LastHeard: h.LastHeard}
+			FollowsHandovers: h.FollowsHandovers, LastHeard: h.LastHeard, Stopped: h.Stopped}
 		if h.Report != nil {
 			out[i].Report = narrowed(h.Report, mayRead)
 		}
@@ -118,6 +118,7 @@ func (q *Querier) AskHostsPatiently(ctx context.Context, usual time.Duration) []
 		hosts = append(hosts, h)
 		if p.Stopped(key) && !peer.GetConnected() {
 			h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, "its agent was stopped"
+			h.Stopped = true
 			continue
 		}
 		all.Go(func() {
