@@ -133,7 +133,7 @@ func (a *awaiting) checkUnchanged(ctx context.Context) error {
 		case err != nil:
 			return err
 		case !r.GetDone():
-			return a.waitFailure(ctx, r, leftUnchanged)
+			return a.waitFailure(ctx, r, a.wait.GetHosts(), leftUnchanged)
 		}
 		inDoubt = r.GetInDoubt()
 		noDoubt = len(inDoubt) == 0
@@ -211,7 +211,7 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 		return nil
 	}
 	what := a.what
-	failure := func() error { return a.waitFailure(ctx, r, what) }
+	failure := func() error { return a.waitFailure(ctx, r, hosts, what) }
 	if working || !a.several || question.GetStage() == apiv1.Stage_STAGE_STORED {
 		return failure()
 	}

@@ -128,13 +128,13 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 	return r, nil
 }
 
-// waitFailure reports the progress of each agent.
-func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what string) error {
+// waitFailure reports the progress of each agent. If the question has named hosts, it blames only those: it did not wait for the others.
+func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named []string, what string) error {
 	if !w.env.JSON() {
 		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), w.wait.GetStage(), false)
 	}
 	var lacking, failed, idle []string
-	stage, named := w.wait.GetStage(), w.wait.GetHosts()
+	stage := w.wait.GetStage()
 	unstored, unmirrored := false, stage > apiv1.Stage_STAGE_STORED
 	for _, h := range r.GetHosts() {
 		switch {

@@ -52,7 +52,7 @@ func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web3", PeerId: "3", Paths: 1}}}, "")
+	err = w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web3", PeerId: "3", Paths: 1}}}, nil, "")
 	if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.HasSuffix(got, "web3 no no no disk-full: 0 MiB free") {
 		t.Errorf("%v: %s", err, got)
 	}
@@ -62,7 +62,7 @@ func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
 func TestFailedWaitBlamesNoCommand(t *testing.T) {
 	w := &Writer{env: &cli.Env{Format: "json"}, wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_MIRRORED}}
 	full := &apiv1.HostProgress{Name: "web3", Stage: apiv1.Stage_STAGE_STORED, Error: "mirror /a: no space left on device"}
-	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{full}}, ""))
+	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{full}}, nil, ""))
 	if !strings.Contains(e.Message, "failed on web3") || strings.Contains(e.Hint, "command") {
 		t.Errorf("%s; hint: %s", e.Message, e.Hint)
 	}
@@ -74,9 +74,34 @@ func TestFailedWaitBlamesTheHostThatWasAskedFor(t *testing.T) {
 		{Name: "web1", PeerId: "1", Stage: apiv1.Stage_STAGE_MIRRORED},
 		{Name: "web2", PeerId: "2", Stage: apiv1.Stage_STAGE_STORED, Unmirrored: true},
 		{Name: "web3", PeerId: "3"},
-	}}, ""))
+	}}, w.wait.GetHosts(), ""))
 	if !strings.HasSuffix(e.Message, "agents: no mirror for it on web2") {
 		t.Error(e.Message)
+	}
+}
+
+// failingKV answers as soon as the command of db1 has failed, which is before web1 has answered.
+type failingKV struct {
+	apiv1connect.UnimplementedKVHandler
+}
+
+func (failingKV) Wait(context.Context, *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
+	return connect.NewResponse(&apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{
+		{Name: "web1", PeerId: "1", Error: "no answer in time"},
+		{Name: "db1", PeerId: "2", Stage: apiv1.Stage_STAGE_MIRRORED, Error: "exit status 3"},
+	}}), nil
+}
+
+func TestFailedWaitSparesTheNamedHostThatHasConfirmedTheChanges(t *testing.T) {
+	_, handler := apiv1connect.NewKVHandler(failingKV{})
+	env := &cli.Env{Socket: clitest.Serve(t, handler), Format: "json"}
+	w := &Writer{env: env, agent: env.Agent(), wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_TRIGGERED, Hosts: []string{"1", "2"}}}
+	w.Expect("/db/a", "v-0")
+	defer w.unchanged.lines.Close()
+	a := awaiting{Writer: w, reached: map[string]bool{"1": true}}
+	e := api.ErrorOf(a.awaitMissed(t.Context()))
+	if e == nil || !strings.HasSuffix(e.Message, "agents: failed on db1") {
+		t.Errorf("got %v, want only db1 to be blamed", e)
 	}
 }
 
@@ -92,7 +117,7 @@ func TestFailedWaitSaysNoOnlyOfStagesThatItWaitedFor(t *testing.T) {
 	} {
 		var stderr strings.Builder
 		w := &Writer{env: &cli.Env{Stderr: &stderr}, wait: &apiv1.WaitRequest{Stage: stage}}
-		err := w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: hosts}, "")
+		err := w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: hosts}, nil, "")
 		if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.Contains(got, want) {
 			t.Errorf("%v: %v: %s", stage, err, got)
 		}
