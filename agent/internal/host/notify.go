@@ -45,10 +45,14 @@ func Watchdog(ctx context.Context, hangs func() bool) error {
 	if interval == 0 {
 		return nil
 	}
-	for again := true; again; again = pause.For(ctx, interval/3) {
+	for {
+		next := interval / 60 // soon, or a series of slow steps looks like one that never ends
 		if !hangs() {
 			Notify("WATCHDOG=1")
+			next = interval / 3
+		}
+		if !pause.For(ctx, next) {
+			return nil
 		}
 	}
-	return nil
 }

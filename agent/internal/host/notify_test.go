@@ -5,6 +5,8 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestWatchdogIsSilentWhileTheDiskHangs holds that the service manager hears of an agent only when its disk answers.
@@ -41,4 +43,28 @@ func TestWatchdogIsSilentWhileTheDiskHangs(t *testing.T) {
 	if want := looks - 4; signs-1 != want {
 		t.Errorf("%d signs of life, while the disk answered at %d looks", signs-1, want)
 	}
+}
+
+func TestWatchdogSpeaksBetweenSlowSteps(t *testing.T) {
+	t.Setenv("NOTIFY_SOCKET", "")
+	t.Setenv("WATCHDOG_PID", "")
+	t.Setenv("WATCHDOG_USEC", "60000000")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer stop()
+		began, lastSign := time.Now(), time.Now()
+		hangs := func() bool { // half of the time
+			if silence := time.Since(lastSign); silence >= time.Minute {
+				t.Fatalf("silent for %s", silence)
+			}
+			if time.Since(began)%(20*time.Second) < 10*time.Second {
+				return true
+			}
+			lastSign = time.Now()
+			return false
+		}
+		if err := Watchdog(ctx, hangs); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
