@@ -235,7 +235,11 @@ func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	began := time.Now()
-	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
+	ask := q.ask
+	if s.over != nil { // ask would look for another route, and so wait for the search that this question may be part of
+		ask = q.askOnce
+	}
+	answer, err := ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
 		late := ctx.Err() != nil || time.Since(began) >= limits.Hello
 		return nil, !late && !errors.As(err, new(deadRouteError))

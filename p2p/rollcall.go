@@ -25,7 +25,7 @@ const (
 //
 // It asks each member that becomes reachable once whom that one is connected to. The question also tells the member that this host is
 // there, so nobody has to poll for hosts that return. Only relays are asked again, for the hosts that have gone. It does nothing before
-// Node.Relayed is called, or while this host can dial all members.
+// Node.Relayed is called, or while this host can dial all members and knows none behind a relay.
 //
 // Its goroutine is run, which owns all state but wanted.
 type rollCall struct {
@@ -36,8 +36,9 @@ type rollCall struct {
 	querier   *querier
 	bootstrap func() []peeraddr.Target
 
-	wanted atomic.Bool
-	calls  map[record.PublicKey]*call // the last one of each reachable member
+	wanted      atomic.Bool
+	calls       map[record.PublicKey]*call // the last one of each reachable member
+	undiallable map[record.PublicKey]bool  // the last result of beyondDials
 }
 
 // call is one question of a rollCall.
@@ -78,6 +79,10 @@ func (rc *rollCall) askSome(ctx context.Context) {
 			due = append(due, newRoute(k, relay))
 		}
 	}
+	if len(due) == 0 {
+		return
+	}
+	about := rc.withContacts(unconnected)
 	var all sync.WaitGroup
 	for _, s := range due {
 		c := rc.calls[s.key]
@@ -88,7 +93,7 @@ func (rc *rollCall) askSome(ctx context.Context) {
 		c.at = time.Now()
 		c.failed++
 		all.Go(func() {
-			if _, answered := rc.querier.askNear(ctx, s, unconnected, relayedWait); answered {
+			if _, answered := rc.querier.askNear(ctx, s, about, relayedWait); answered {
 				c.failed = 0
 			}
 		})
@@ -99,18 +104,42 @@ func (rc *rollCall) askSome(ctx context.Context) {
 // reachable returns the connected members that may be relays, and the members behind relays that this host cannot dial.
 func (rc *rollCall) reachable(unconnected []record.PublicKey) (direct []*session, behind []record.PublicKey) {
 	connected := rc.sessions.sorted()
-	isSmall := len(connected)+len(unconnected) < rushAbove // it dials all at once, so one that is missing has not answered
-	beyondDials := slices.DeleteFunc(slices.Clone(unconnected), func(k record.PublicKey) bool { return !isSmall && rc.onDemand.isUndialled(k) })
-	if len(beyondDials) == 0 {
+	beyondDials := rc.beyondDials(unconnected, len(connected))
+	relays, _ := rc.relayed.relays()
+	if len(beyondDials) == 0 && len(relays) == 0 {
 		return nil, nil
 	}
-	relays, _ := rc.relayed.relays()
 	for _, s := range connected {
 		if len(connected) < neighbours || relays[s.key] || rc.isBootstrap(s) {
 			direct = append(direct, s)
 		}
 	}
 	return direct, slices.DeleteFunc(beyondDials, func(k record.PublicKey) bool { return rc.relayed.relay(k) == nil })
+}
+
+// beyondDials returns those of the unconnected members that this host cannot dial. In a large network the dialler forgets its failures
+// when a cut ends, and may not try another site again for half an hour. So a host with few connections remembers them here.
+func (rc *rollCall) beyondDials(unconnected []record.PublicKey, connected int) []record.PublicKey {
+	isSmall := connected+len(unconnected) < rushAbove // it dials all at once, so one that is missing has not answered
+	undiallable := map[record.PublicKey]bool{}
+	for _, k := range unconnected {
+		remembered := connected < neighbours && rc.undiallable[k]
+		if isSmall || remembered || !rc.onDemand.isUndialled(k) {
+			undiallable[k] = true
+		}
+	}
+	rc.undiallable = undiallable
+	return slices.Collect(maps.Keys(undiallable))
+}
+
+// withContacts adds the members that count as reachable through a relay. One may have said that it stops, but only its relay ends a contact.
+func (rc *rollCall) withContacts(members []record.PublicKey) []record.PublicKey {
+	contacts := rc.relayed.all()
+	for _, k := range members {
+		delete(contacts, k)
+	}
+	maps.DeleteFunc(contacts, func(_ record.PublicKey, c Contact) bool { return !c.Reachable })
+	return slices.AppendSeq(members, maps.Keys(contacts))
 }
 
 func (rc *rollCall) isBootstrap(s *session) bool {
