@@ -31,7 +31,13 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 	if r.Msg.GetTimeout() != nil {
 		ask = q.AskHosts
 	}
-	hosts := SeenBy(ask(ctx, timeout), func(prefix string) bool {
+	forReports := ctx
+	if end, ok := ctx.Deadline(); ok && r.Msg.GetEcho() { // a line that hangs must leave time for the echo, which tells why
+		var cancel context.CancelFunc
+		forReports, cancel = context.WithTimeout(ctx, max(timeout, time.Until(end)-echoTimeout))
+		defer cancel()
+	}
+	hosts := SeenBy(ask(forReports, timeout), func(prefix string) bool {
 		return c.Control || p != nil && c.MayRead(p, prefix)
 	})
 	if line, ok := q.own.Peers.(Echoer); ok && r.Msg.GetEcho() {
