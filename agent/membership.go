@@ -99,12 +99,16 @@ func (r *running) raiseNoPolicy() {
 func (r *running) wayToPolicy() (why, advice string) {
 	outlook := r.node.Outlook()
 	lines := outlook.Lines
-	if len(r.agent.currentConfig().Bootstrap) == 0 {
+	bootstrap := r.agent.currentConfig().Bootstrap
+	if len(bootstrap) == 0 {
 		lines = append(lines, "bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)")
 	}
 	switch {
 	case r.invitation.Key != nil:
 		why, advice = cause.Unreached, r.invitationAdvice()
+		if len(lines) == 0 { // behind one name, another new host may answer while the members are cut off
+			lines = append(lines, "no member has let this host in at "+strings.Join(bootstrap, ", "))
+		}
 	case r.config.NetworkToken != "" && len(outlook.Lines) > 0 && !outlook.Reached: // such a fleet names its keys in advance
 		why, advice = cause.Unreached, "this host gets the policy once it reaches a member"
 	default:
