@@ -315,3 +315,21 @@ func TestAge_CompactionOfAnInvitedHostReadsNoOtherChain(t *testing.T) {
 		t.Errorf("%d rows are read", read)
 	}
 }
+
+func TestAge_DroppingRenewalsReadsEachOnce(t *testing.T) {
+	t.Parallel()
+	s := aged.Series{Path: "/backend", Value: "1", Every: 4 * time.Minute, TTL: 12 * time.Minute}
+	_, a, writer := agedReader(t, s)
+	read := a.rowsRead(func() { a.elapse(time.Hour) })
+	if versions := int(week / s.Every); read > versions*3/2 {
+		t.Errorf("%d rows are read for %d versions", read, versions)
+	}
+	for range 3 * view.KeepNewest { // these are shown, so each gets a row r
+		a.takeAll(writer.Publish(writer.Puts(s, a.AgentTime(), a.AgentTime().Add(s.Every)), aged.Single))
+		a.elapse(s.Every)
+	}
+	a.elapse(2 * time.Hour)
+	if rows, held := a.rowsOfKind('r'), a.heldVersions(s.Path); rows > held || held > view.KeepNewest+2 {
+		t.Errorf("%d versions are held, and %d rows say when one was hidden", held, rows)
+	}
+}

@@ -57,12 +57,25 @@ func (t *Turn) noteHidden(p *pathState, v record.Version) {
 	t.rows.Set(schema.HiddenKey(p.key, v), schema.U64(uint64(t.now)))
 }
 
+// listHidden notes which rows r a path has. Few renewals have one, so this saves a read for each that is dropped.
+func (t *Turn) listHidden(p *pathState) error {
+	p.hidden = map[string]bool{}
+	return t.view.Scan(schema.Key('r', p.key[:]), nil, false, func(key, _ []byte) (bool, error) {
+		p.hidden[string(key)] = true
+		return true, nil
+	})
+}
+
 // loadHidden reads when a slot was shown last, if that is recorded.
 func (t *Turn) loadHidden(s *view.Slot) error {
 	if s.Hidden != 0 || t.isShortLived(s.Version) {
 		return nil
 	}
-	value, ok, err := t.view.Get(schema.HiddenKey(s.PathKey(), s.Version))
+	key := schema.HiddenKey(s.PathKey(), s.Version)
+	if p := t.paths[s.PathKey()]; p != nil && p.hidden != nil && !p.hidden[string(key)] {
+		return nil
+	}
+	value, ok, err := t.view.Get(key)
 	if err != nil || !ok {
 		return err
 	}

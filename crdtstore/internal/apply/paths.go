@@ -21,7 +21,8 @@ type pathState struct {
 	result view.Verdict
 	path   string // empty as long as no entry of it was seen
 
-	reviewed bool // this turn is its review (timers.go), so it is whole
+	reviewed bool            // this turn is its review (timers.go), so it is whole
+	hidden   map[string]bool // the keys of its rows r before this turn; nil: they are not listed
 }
 
 // extent decides how many of the highest slots of a path a turn reads: its window. If the path shows none of them, or a

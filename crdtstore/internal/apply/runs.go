@@ -45,6 +45,11 @@ func (t *Turn) thinRuns(p *pathState) error {
 	}
 	thinning := view.Thin(p.slots, verdict.History, t.rules())
 	verdict.Release = append(verdict.Release, thinning.Release...)
+	if len(thinning.Drops) > 0 {
+		if err := t.listHidden(p); err != nil {
+			return err
+		}
+	}
 	for _, s := range thinning.Drops {
 		if err := t.dropEntry(s); err != nil {
 			return err
