@@ -119,7 +119,7 @@ faults: ## tests of the tests: planted faults must be found, dying at any named 
 # The figures are those of the program for hosts.
 bench bench-all crowd: export CGO_ENABLED = 0
 bench bench-all crowd: export GOFLAGS += -trimpath
-bench: ## measure and write the figures of docs/performance.md and the README, in under ten minutes; BENCH=. runs the packages' own benchmarks that match, too
+bench: ## measure and write the figures of docs/performance.md and the README (allow 15 minutes); BENCH=. runs the packages' own benchmarks that match, too
 	$(GO) run ./test/bench -write
 	$(if $(BENCH),$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...)
 

@@ -24,7 +24,7 @@ var (
 	write   = flag.Bool("write", false, "as -page, and write the figures to that page and to the README")
 	only    = flag.String("only", "", "measure the figures that match this expression")
 	repeat  = flag.Int("repeat", 5, "measure each figure so often and print the median; the long ones once")
-	within  = flag.Duration("within", 530*time.Second, "with -page, begin no repetition that would end later than this")
+	within  = flag.Duration("within", 12*time.Minute, "with -page, begin no repetition that would end later than this")
 	scale   = flag.Float64("scale", 1, "so much of the work of each figure: 0.01 tells whether all of them run")
 	profile = flag.String("cpuprofile", "", "write a CPU profile of the measured part to this file")
 )
