@@ -18,6 +18,8 @@ type Contact struct {
 	Last time.Time
 	// Reachable is set until its relay is lost, or is no longer connected to it.
 	Reachable bool
+	// Cut is set if its relay was lost.
+	Cut bool
 }
 
 // relayedTable is to members behind relays what the sessionTable is to connected ones: it says who is there, and since when not. A route
@@ -150,7 +152,7 @@ func (t *relayedTable) all() map[record.PublicKey]Contact {
 	defer t.mu.Unlock()
 	all := make(map[record.PublicKey]Contact, len(t.contacts))
 	for k, c := range t.contacts {
-		all[k] = Contact{Last: c.last, Reachable: c.lasts()}
+		all[k] = Contact{Last: c.last, Reachable: c.lasts(), Cut: c.relay == nil}
 	}
 	return all
 }

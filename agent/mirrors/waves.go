@@ -26,6 +26,7 @@ const (
 	defaultHold = 10 * time.Second
 	wavesAsked  = 3 * time.Second // how long hosts on a LAN have to answer
 	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
+	wavesLinger = 5 * time.Second // about how long a connection outlasts a cut; see seeRelayed
 	wavesMargin = 5 * time.Second // for commands and questions, in each round
 	wavesPaths  = 256             // in one question to a host; see pagesOf
 	maxWaveText = 300             // bytes of a reason or of output from another host
@@ -430,9 +431,13 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 }
 
 // seeRelayed tells the turn about the members behind relays, during the look that began at a time.
+//
+// A repair waits only for the hosts that are there at its first look. A relay that stops is missed at once, unlike a line that is cut.
+// So the hosts behind it linger, or each of them would take a repair that it has just passed on.
 func (g *waveGate) seeRelayed(began time.Time) {
 	for member, c := range g.relayed() {
-		if c.Last.After(began) { // the turn's clock stands still during a look
+		lingers := c.Cut && began.Sub(c.Last) < wavesLinger
+		if lingers || c.Last.After(began) { // the turn's clock stands still during a look
 			c.Last = began
 		}
 		g.turn.SeeRelayed(g.place(member), c.Last, c.Reachable)
