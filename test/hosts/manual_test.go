@@ -21,6 +21,7 @@ syncagent acl apply policy.txt; echo new >tls.key`)
 		},
 		example{begins: "local_rules:", on: "web1", before: "web1: useradd deploy; useradd grafana; groupadd ops; chmod 711 /root", then: "web1: setpriv --reuid=deploy --regid=syncagent --clear-groups syncagent get /certs/web/tls.key"},
 		example{begins: "S=", on: "web1", then: "web1: syncagent ls -l /certs/web/tls.key | grep 0600"},
+		example{begins: `{"cursor"`, except: "it is output"},
 		example{begins: "grpcurl", on: "web1", with: map[string]string{"grpcurl": ": grpcurl", "$S": socket}},
 		example{begins: "syncagent cert server", on: "web1"},
 		example{begins: "api:", except: "the configuration has this section already: it is filled in below"},
