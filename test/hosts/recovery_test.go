@@ -40,12 +40,14 @@ func TestRecovery(t *testing.T) {
 		},
 		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /conf/a | grep kept"},
 		example{
-			begins: "web1$ date",
+			begins: "syncagent acl show >", on: "web1", then: "web1: syncagent get /conf/a | grep kept; syncagent get /certs/web/tls.key | grep new",
+			with: map[string]string{"syncagent acl show > /etc/syncagent/policy.txt": ":"}, // web1 has joined by a token
 			before: "web4: syncagent token --admin-key /safe/admin.key\n" +
 				"web1: syncagent join TOKEN --name web1; systemctl enable --now syncagent; install -m 600 /dev/null /etc/syncagent/admin.key\n" +
 				"lab: cat /mnt/web4/root/safe/admin.key >/mnt/web1/root/etc/syncagent/admin.key\n" +
 				"web4: syncagent acl admit 'identity web1 12D3KooW...' --replace --admin-key /safe/admin.key; syncagent put /certs/web/tls.key new --wait web1",
 		},
+		example{begins: "web1$ date"},
 		example{
 			begins: "web3$ systemctl stop", then: "web3: syncagent get /conf/a | grep kept",
 			before: "lab: cp -a /mnt/web1/root/etc/syncagent/. /mnt/web3/root/etc/syncagent/\nweb3: systemctl start syncagent\nweb1: syncagent token",
