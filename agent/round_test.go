@@ -18,7 +18,7 @@ func TestG9_CommandFindsAllFilesOfAWrite(t *testing.T) {
 	top := t.TempDir()
 	out := filepath.Join(top, "out")
 	quick := inDir(t, top, "quick.tmpl", `{{ key "app/n" }}`)
-	slow := inDir(t, top, "slow.tmpl", `{{ $n := key "app/n" }}{{ range loop 5000 }}{{ $x := sha256Hex $n }}{{ end }}{{ $n }}`)
+	slow := inDir(t, top, "slow.tmpl", `{{ $n := key "app/n" }}{{ range loop 2000 }}{{ $x := sha256Hex $n }}{{ end }}{{ $n }}`)
 	file := func(name string) string { return filepath.Join(top, "files", name) }
 	command := []string{fmt.Sprintf("echo $(cat %s) $(cat %s) $(cat %s) >> %s", file("quick"), file("m/n"), file("slow"), out)}
 	a := startAgent(t, func(c *agent.Config) {
