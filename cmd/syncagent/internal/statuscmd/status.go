@@ -111,7 +111,10 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 		add("view", "%s", s.GetViewDigest())
 		add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
 	}
-	add("disk", "%s", diskLine(s))
+	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
+	if s.GetDiskUsed() > 0 { // an earlier agent does not say it
+		add("data", "data_dir takes %s", api.ByteCount(s.GetDiskUsed()))
+	}
 	if internals {
 		add("network", "%s", s.GetNetwork())
 	}
@@ -251,14 +254,6 @@ func triggerLine(t *apiv1.Trigger) string {
 	}
 	if t.GetPending() {
 		line += ", pending"
-	}
-	return line
-}
-
-func diskLine(s *apiv1.StatusResponse) string {
-	line := api.ByteCount(s.GetDiskFree()) + " free"
-	if s.GetDiskUsed() > 0 { // an earlier agent does not say it
-		line += ", data_dir takes " + api.ByteCount(s.GetDiskUsed())
 	}
 	return line
 }
