@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"os"
 	"path/filepath"
@@ -68,12 +69,20 @@ func FuzzGossip(f *testing.F) {
 func FuzzSmallControlFrames(f *testing.F) {
 	f.Add([]byte{byte(firstsync.Joining)})
 	f.Add([]byte("12345678"))
+	f.Add(codec.Lowest{Key: 1, Hops: 2}.Encode())
+	f.Add(codec.RunID(1).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if stage, err := parseStage(b); err == nil && (len(b) != 1 || stage > firstsync.Synced) {
 			t.Fatalf("stage %d of %x", stage, b)
 		}
 		if marks, err := codec.ParseMarks(b); err == nil && len(b) > 0 && !marks[codec.RecordMark(b[len(b)-4:])] {
 			t.Fatalf("the last mark of %x is missing", b)
+		}
+		if lowest, err := codec.ParseLowest(b); err == nil && !bytes.Equal(lowest.Encode(), b) {
+			t.Fatalf("%x is read as %+v", b, lowest)
+		}
+		if run, err := codec.ParseRunID(b); err == nil && !bytes.Equal(run.Encode(), b) {
+			t.Fatalf("%x is read as run %d", b, run)
 		}
 	})
 }
