@@ -5,8 +5,9 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"syncagent/internal/bubble"
 )
 
 // TestWatchdogIsSilentWhileTheDiskHangs holds that the service manager hears of an agent only when its disk answers.
@@ -49,7 +50,7 @@ func TestWatchdogSpeaksBetweenSlowSteps(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_PID", "")
 	t.Setenv("WATCHDOG_USEC", "60000000")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer stop()
 		began, lastSign := time.Now(), time.Now()
