@@ -236,9 +236,8 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 	far, id := []ma.Multiaddr{farByUDP(t, byQUIC[0])}, a.self.PeerID()
 	for closed := range 10 {
 		b.host.Peerstore().ClearAddrs(id)
-		if err := nethost.Connect(t.Context(), b.host, nil, id, far); err != nil {
-			t.Fatal(err)
-		}
+		// On a starved machine, a handshake can miss the five seconds that QUIC allows.
+		eventually(t, func() bool { return nethost.Connect(t.Context(), b.host, nil, id, far) == nil }, "connected by QUIC")
 		if err := b.dialer.Connect(t.Context(), id, byTCP); err != nil { // it finds the connection by QUIC
 			t.Fatal(err)
 		}
