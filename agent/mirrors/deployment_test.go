@@ -249,6 +249,8 @@ func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
 			w.write(map[string]string{"site": w.next("bad")})
 		}
 		time.Sleep(simSettle / 2)
+		w.store.Keep(nil, nil) // as if the writes had come before any host could ask the store to keep the good one
+		time.Sleep(simSettle / 2)
 		snap, err := w.store.Snapshot()
 		w.must(err)
 		defer snap.Close()

@@ -125,7 +125,7 @@ func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
 		h := w.hosts[0]
 		w.register("backend", "good")
 		w.boot(h)
-		w.renewFor(simSettle / 4)
+		w.renewFor(simSettle / 2) // until the keeper has recorded that the template runs
 		sizes := func() (sum int64) {
 			w.must(filepath.Walk(h.top, func(_ string, info os.FileInfo, err error) error {
 				if err == nil {
