@@ -193,8 +193,10 @@ func (c *Config) checkDir(k *check, key, dir string) {
 	}
 }
 
-// checkOverlap adds the directory of a mirror to those of the mirrors before it. Only the store can tell whether a service has a single
-// file, which may lie in another mirror, so package services judges those.
+// checkOverlap reports a config error if the directory of mirror i overlaps one in others, and otherwise adds it to them.
+//
+// It skips a group definition whose dir and prefix end in the same name. That may be a single file, which is allowed inside another
+// mirror. Only the store can tell a file from a directory, so package services checks such definitions.
 func (c *Config) checkOverlap(k *check, i int, others *mirror.Dirs) {
 	key, dir := fmt.Sprintf("mirrors[%d]", i), c.Mirrors[i].Dir
 	if k.from == fromServices && filepath.Base(dir) == filepath.Base(c.Mirrors[i].Prefix) {
