@@ -8,6 +8,6 @@
 // The parts have packages of their own: config, alarm, mirrors, server, doctor, backup and others below this one. The files
 // compat_*.go have the names that programs of earlier releases use; `make proto` copies the types of the configuration.
 //
-// The stable Go API is this package, agent/api, agent/api/v1, agent/client, agent/agenttest, acl and crdtstore/record. A program
-// that only talks to agents uses agent/client: it does not link the agent.
+// The exported names of all packages outside internal folders are stable. A program that only talks to agents uses agent/client, which
+// does not link the agent. docs/api.md lists what an embedded agent changes in its process.
 package agent
