@@ -81,6 +81,9 @@ func FuzzSmallControlFrames(f *testing.F) {
 		if lowest, err := codec.ParseLowest(b); err == nil && !bytes.Equal(lowest.Encode(), b) {
 			t.Fatalf("%x is read as %+v", b, lowest)
 		}
+		if few, err := codec.ParseFew(b); err == nil && !bytes.Equal(few.Encode(), b) {
+			t.Fatalf("%x is read as %d connections", b, few)
+		}
 		if run, err := codec.ParseRunID(b); err == nil && !bytes.Equal(run.Encode(), b) {
 			t.Fatalf("%x is read as run %d", b, run)
 		}

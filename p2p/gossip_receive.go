@@ -22,16 +22,17 @@ const (
 	gossipQueue  = 512      // messages from all peers, in each queue of pubsub
 	smallMessage = 16 << 10 // bytes: announcing that one has it costs as much as receiving it twice
 	seenFor      = 30 * time.Second
+	meshMost     = 6 // peers to which gossipsub forwards a message, beside the spokes
 )
 
 func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.me.network.String() }
 
 // joinTopic starts gossipsub, until ctx ends. Messages are not signed: blocks are, by their origin.
-func (br *broadcaster) joinTopic(ctx context.Context, h host.Host) (*pubsub.Topic, error) {
+func (br *broadcaster) joinTopic(ctx context.Context, h host.Host) (*pubsub.PubSub, *pubsub.Topic, error) {
 	params := pubsub.DefaultGossipSubParams()
 	// Own messages go to all peers; the mesh is for those that are not connected to the origin. Each link of it costs a copy of
 	// each message. With less than two links per agent the mesh may fall apart.
-	params.D, params.Dlo, params.Dhi, params.Dout, params.Dlazy, params.Dscore = 3, 2, 6, 0, 4, 1
+	params.D, params.Dlo, params.Dhi, params.Dout, params.Dlazy, params.Dscore = 3, 2, meshMost, 0, 4, 1
 	params.GossipFactor = 0 // else each agent would announce each message to a part of all its peers, in place of Dlazy
 	params.IDontWantMessageThreshold = smallMessage
 	// Messages are held for so many seconds for peers that missed them, up to 20 MB a second. Later a sync brings them.
@@ -54,19 +55,19 @@ func (br *broadcaster) joinTopic(ctx context.Context, h host.Host) (*pubsub.Topi
 		pubsub.WithMaxMessageSize(codec.MaxMessage+4<<10),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("start gossip: %w", err)
+		return nil, nil, fmt.Errorf("start gossip: %w", err)
 	}
 	if err := ps.RegisterTopicValidator(br.topicName(), br.validate, pubsub.WithValidatorInline(true)); err != nil {
-		return nil, fmt.Errorf("start gossip: %w", err)
+		return nil, nil, fmt.Errorf("start gossip: %w", err)
 	}
 	t, err := ps.Join(br.topicName())
 	if err != nil {
-		return nil, fmt.Errorf("join topic: %w", err)
+		return nil, nil, fmt.Errorf("join topic: %w", err)
 	}
 	if _, err := t.Relay(); err != nil { // a subscription without a queue: validate takes the messages
-		return nil, fmt.Errorf("join topic: %w", err)
+		return nil, nil, fmt.Errorf("join topic: %w", err)
 	}
-	return t, nil
+	return ps, t, nil
 }
 
 // inspect is called for everything that a peer gossips, also for duplicates, which validate never sees.

@@ -127,7 +127,7 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	}
 	defer n.Close()
 	n.replica.Replica = r
-	topic, err := n.broadcaster.joinTopic(t.Context(), n.host)
+	_, topic, err := n.broadcaster.joinTopic(t.Context(), n.host)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -291,7 +291,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends gossip that started only in part
-	t, err := n.broadcaster.joinTopic(ctx, n.host)
+	gossip, t, err := n.broadcaster.joinTopic(ctx, n.host)
 	if err != nil && ctx.Err() != nil {
 		return n.Close() // ctx ended before it had begun
 	}
@@ -308,12 +308,13 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	})
 	n.gate.open()
 
+	spokes := &spokes{sessions: n.sessions, rush: n.rush, gossip: gossip, fed: map[peer.ID]bool{}}
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
-		n.founder.run, n.rollCall.run, n.partition.run, n.serveJoins,
+		n.founder.run, n.rollCall.run, n.partition.run, spokes.run, n.serveJoins,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

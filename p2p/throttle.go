@@ -38,7 +38,7 @@ func (m *meter) throttle(ctx context.Context, s *session, bytes int) {
 // signs are the greetings and signs of life.
 var signs = []byte{
 	codec.FrameHello, codec.FrameDigest, codec.FramePing, codec.FramePong, codec.FramePeers, codec.FrameShown, codec.FrameArriving,
-	codec.FrameStage, codec.FrameHeld, codec.FrameSilent, codec.FrameEarly, codec.FrameLowest, codec.FrameRun, codec.FrameRuns,
+	codec.FrameStage, codec.FrameHeld, codec.FrameSilent, codec.FrameEarly, codec.FrameLowest, codec.FrameRun, codec.FrameRuns, codec.FrameFew,
 }
 
 // takeFrame returns the hook for each frame from a peer. It throttles the peer and unpacks the payload. Some greetings and signs of

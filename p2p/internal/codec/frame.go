@@ -45,6 +45,7 @@ const (
 	FrameRun      byte = 61 // the RunID of the sender, once
 	FrameRuns     byte = 62 // a RunsQuestion
 	FrameOtherRun byte = 63 // an answer to it
+	FrameFew      byte = 64 // a Few, after each change
 
 	FrameVector  byte = 20 // sync streams
 	FramePull    byte = 21

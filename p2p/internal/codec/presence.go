@@ -26,6 +26,19 @@ func ParseLowest(b []byte) (Lowest, error) {
 	return l, r.End()
 }
 
+// Few is how many members the sender is connected to. Zero stands for many.
+type Few uint8
+
+// Encode returns the payload.
+func (f Few) Encode() []byte { return []byte{byte(f)} }
+
+// ParseFew parses what Few.Encode returns.
+func ParseFew(b []byte) (Few, error) {
+	r := newReader(b)
+	f := Few(r.U8())
+	return f, r.End()
+}
+
 // RunID is a number that an agent draws at each start. Zero stands for none.
 type RunID uint32
 
