@@ -22,7 +22,7 @@ const (
 	gossipQueue  = 512      // messages from all peers, in each queue of pubsub
 	smallMessage = 16 << 10 // bytes: announcing that one has it costs as much as receiving it twice
 	seenFor      = 30 * time.Second
-	meshMost     = 6 // peers to which gossipsub forwards a message, beside the spokes
+	meshMost     = 6 // peers: gossipsub prunes a mesh that reaches this size
 )
 
 func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.me.network.String() }

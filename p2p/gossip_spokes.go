@@ -14,7 +14,7 @@ import (
 // meshForms is how long gossipsub gets to take a new connection into its mesh. It takes none to a spoke, which may be a bridge.
 const meshForms = 2 * time.Second
 
-// spokes lets a hub pass gossip on to all its shops. The mesh of gossipsub has room for meshMost of them, and assumes that the rest have
+// spokes lets a hub pass gossip on to all its shops. The mesh of gossipsub keeps fewer than meshMost, and assumes that the rest have
 // other neighbours. They would wait for the next sync.
 //
 // So a host with few connections tells its peers how many it has. To a peer with at least twice as many it is a *spoke*, and gets every message.
@@ -64,7 +64,7 @@ func (s *session) noteFew(payload []byte) error {
 // isSpoke reports whether a member is a spoke of a host with so many connections.
 func (s *session) isSpoke(connections int) bool {
 	few := int(s.few.Load())
-	return few > 0 && connections > meshMost && connections >= 2*few
+	return few > 0 && connections >= meshMost && connections >= 2*few
 }
 
 // feed makes the spokes direct peers of gossipsub, and no others. Those calls fail only when gossip has ended.

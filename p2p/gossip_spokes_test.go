@@ -31,7 +31,8 @@ func TestOnlyAMemberWithFarFewerConnectionsIsASpoke(t *testing.T) {
 	}{
 		"a shop with two hubs":        {2, 51, true},
 		"one of two sites":            {4, 8, true},
-		"the mesh has room for all":   {1, meshMost, false},
+		"the mesh has room for all":   {1, meshMost - 1, false},
+		"a full mesh is pruned":       {1, meshMost, true},
 		"a small LAN":                 {8, 9, false},
 		"many, or an earlier release": {0, 99, false},
 	} {
