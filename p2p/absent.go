@@ -53,7 +53,12 @@ func (n *Node) LastHeard() map[record.PublicKey]time.Time {
 }
 
 // maybeElsewhere follows the error of a dial that may have gone to the wrong LAN, and then says nothing about the member.
-const maybeElsewhere = " (its address is private: it may be at another site)"
+func maybeElsewhere(reachedAt string) string {
+	if reachedAt == "" {
+		return " (its address is private: it may be at another site)"
+	}
+	return " (its address is private: it was last seen at " + reachedAt + ")"
+}
 
 // isPrivate reports whether an address is valid at one site only.
 func isPrivate(a ma.Multiaddr) bool { return manet.IsPrivateAddr(a) && !manet.IsIPLoopback(a) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -133,5 +134,21 @@ func TestConnectionThatReplacesADeadOneCarriesGossip(t *testing.T) {
 			hub.publish([]byte("v"), "/a")
 			eventuallyIn(t, 50*time.Millisecond, equal(hub, shop), "a write arrives at once")
 		}
+	})
+}
+
+func TestShopNamesThePublicAddressOfALostHub(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		simulationOf(t).SetStar(0)
+		keys, policy := testMembers(t, 2)
+		public := ma.StringCast(wire.TCPAddress(0))
+		hub := start(t, "hub", newFake(keys[0], policy), Options{Announce: []string{"/ip4/10.0.0.5/tcp/8000"}})
+		shop := start(t, "shop", newFake(keys[1], policy), Options{Bootstrap: []string{public.String() + "/p2p/" + hub.self.String()}})
+		time.Sleep(syncEvery)
+		hub.stop()
+		namesIt := func() bool {
+			return strings.Contains(shop.node.Peers()[0].DialError, "last seen at "+public[0].Value())
+		}
+		eventuallyIn(t, time.Minute, namesIt, "the error names the address that has worked")
 	})
 }

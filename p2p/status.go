@@ -72,8 +72,8 @@ func (n *Node) statusOfAbsent(k record.PublicKey, rights record.Rights) PeerStat
 	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID()), LastHeard: n.departures.of(k)}
 	if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 		p.Addr = r.Addrs[0].String()
-		if p.DialError != "" && r.ReachedAt == "" && isPrivate(r.Addrs[0]) {
-			p.DialError += maybeElsewhere
+		if p.DialError != "" && !r.Proven() && isPrivate(r.Addrs[0]) {
+			p.DialError += maybeElsewhere(r.ReachedAt)
 		}
 	}
 	if s, _ := n.routes.lookUp(k); s != nil { // it was asked something over others
