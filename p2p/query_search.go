@@ -22,7 +22,7 @@ const (
 	maxRelays   = 16          // between two members
 	searchers   = 16          // members that are asked at a time
 	maxSearches = 3           // for one question: a search that it joins may be just ending
-	scouts      = 3           // see scoutsFirst
+	scouts      = 4           // see scoutsFirst
 	searchWait  = time.Second // for the answer of one that is unlikely to be a relay, see waitFor
 	searchPoll  = 50 * time.Millisecond
 	searchAgain = 3 * time.Second // so long who was not found is away
@@ -114,11 +114,12 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, m
 	}
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	ask := func(relay *session, wait time.Duration) {
+	ask := func(relay *session, isScout bool) {
 		if wanted := sr.wanted(); len(wanted) > 0 && ctx.Err() == nil {
-			near, answered := q.askNear(ctx, relay, wanted, wait)
+			likely := relay.over == nil || isScout && !q.relayed.mayLinger(relay.key)
+			near, answered := q.askNear(ctx, relay, wanted, max(wait, waitFor(relay, likely)))
 			q.routes.add(sr.note(relay, near, len(wanted)))
-			if !answered && relay.over == nil && !relay.ended.Load() {
+			if !answered && likely && !relay.neighbour().ended.Load() {
 				sr.late.Store(true)
 			}
 		}
@@ -131,7 +132,7 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, m
 			var all errgroup.Group
 			all.SetLimit(searchers)
 			for _, relay := range group {
-				all.Go(func() error { ask(relay, max(wait, q.waitFor(relay, i == 0))); return nil })
+				all.Go(func() error { ask(relay, i == 0); return nil })
 			}
 			_ = all.Wait()
 		}
@@ -143,18 +144,19 @@ func (q *querier) search(ctx context.Context, goals func() []record.PublicKey, m
 
 // waitFor returns how long a search waits for the answer of a member. A late answer must not pass for "nobody". But if all shops of a fleet
 // had that much time, it would take minutes to learn that one of them is off.
-func (q *querier) waitFor(s *session, isScout bool) time.Duration {
+func waitFor(s *session, isLikelyRelay bool) time.Duration {
 	switch {
 	case s.over == nil:
 		return limits.Dead + s.delay()
-	case isScout && !q.relayed.mayLinger(s.key):
+	case isLikelyRelay:
 		return limits.Frame
 	}
 	return searchWait
 }
 
 // scoutsFirst divides the members of one round into groups that are asked in turn. Each question through a relay costs a handshake. So if
-// there are many, known relays go first, and those that have had their addresses longest: new hosts have connected to them.
+// there are many, the likeliest relays go first: the one that was named first (see serveNear), known relays, and those that have had their
+// addresses longest, because new hosts have connected to them.
 func (q *querier) scoutsFirst(members []*session) [][]*session {
 	if len(members) <= searchers || members[0].over == nil {
 		return [][]*session{members}
@@ -169,7 +171,7 @@ func (q *querier) scoutsFirst(members []*session) [][]*session {
 		}
 		return s.since
 	}
-	slices.SortFunc(members, func(a, b *session) int { return since(a).Compare(since(b)) })
+	slices.SortFunc(members[1:], func(a, b *session) int { return since(a).Compare(since(b)) })
 	return [][]*session{members[:scouts], members[scouts:]}
 }
 
@@ -177,7 +179,7 @@ func (q *querier) scoutsFirst(members []*session) [][]*session {
 type search struct {
 	goals  func() []record.PublicKey
 	failed map[record.PublicKey]record.PublicKey // see routeTable.failed
-	late   atomic.Bool                           // a connected member has not answered
+	late   atomic.Bool                           // a likely relay has not answered
 
 	mu      sync.Mutex
 	missing map[record.PublicKey]bool // members to which no good way is known
@@ -250,11 +252,18 @@ func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey
 	return near, true
 }
 
+// serveNear answers askNear. It names the members with the most connections first, since they are the likeliest to lead further.
 func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
 	of, err := codec.ParseKeys(payload)
 	if err != nil {
 		return err
 	}
-	near := slices.DeleteFunc(of, func(k record.PublicKey) bool { return !q.sessions.hasMember(k) })
+	connections := map[record.PublicKey]int32{}
+	for _, k := range of {
+		if s := q.sessions.member(k); s != nil {
+			connections[k] = cmp.Or(s.few.Load(), neighbours)
+		}
+	}
+	near := slices.SortedFunc(maps.Keys(connections), func(a, b record.PublicKey) int { return cmp.Compare(connections[b], connections[a]) })
 	return f.Write(codec.FrameNear, codec.EncodeKeys(near))
 }

@@ -161,7 +161,7 @@ func (od *onDemand) connectAll(ctx context.Context, members []record.PublicKey) 
 // DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for up to two seconds.
 func (n *Node) DialRest(ctx context.Context) { n.onDemand.connectAll(ctx, n.onDemand.undialled()) }
 
-// Undialled returns the members that run although they were not connected: they are now, or relays lead to them. If a connected member
+// Undialled returns the members that run although they were not connected: they are now, or relays lead to them. If a likely relay
 // does not say in time who is behind it, it also returns all members that this host has never been connected to. It takes at most a third
 // of the time that ctx has left.
 func (n *Node) Undialled(ctx context.Context) []record.PublicKey {

@@ -25,9 +25,15 @@ var simulations sync.Map // testing.TB -> *simulation
 // peers and listeners have TCP in memory, and no QUIC.
 func virtual(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	virtualWithLatency(t, time.Millisecond, test)
+}
+
+// virtualWithLatency is virtual with lines that take so long in each direction.
+func virtualWithLatency(t *testing.T, latency time.Duration, test func(*testing.T)) {
+	t.Helper()
 	const places = 24
 	bubble.Test(t, func(t *testing.T) {
-		s := &simulation{Network: wire.New(places, time.Millisecond, 0)}
+		s := &simulation{Network: wire.New(places, latency, 0)}
 		simulations.Store(t, s)
 		t.Cleanup(func() {
 			simulations.Delete(t)
