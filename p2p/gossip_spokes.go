@@ -22,7 +22,7 @@ const meshForms = 2 * time.Second
 // Its goroutine is run, which owns its state and session.toldFew.
 type spokes struct {
 	sessions *sessionTable
-	rush     *rush
+	loaded   func() bool // see Node.isLoaded; all hosts then have few connections, and the bootstrap hosts have enough to do
 	gossip   *pubsub.PubSub
 
 	fed map[peer.ID]bool // the direct peers of gossip
@@ -31,17 +31,15 @@ type spokes struct {
 func (sp *spokes) run(ctx context.Context) {
 	for pause.ForBeat(ctx, hintEvery) {
 		members := sp.sessions.sorted()
-		if !sp.rush.lasts() { // new hosts keep to their first connections then, and would all be spokes of the bootstrap hosts
-			tellIfFew(members)
-		}
+		sp.tellIfFew(members)
 		sp.feed(members)
 	}
 }
 
 // tellIfFew tells the connected members how many they are, if that is news.
-func tellIfFew(members []*session) {
+func (sp *spokes) tellIfFew(members []*session) {
 	var few codec.Few
-	if len(members) < neighbours {
+	if len(members) < neighbours && !sp.loaded() {
 		few = codec.Few(len(members))
 	}
 	for _, s := range members {
@@ -76,7 +74,7 @@ func (sp *spokes) feed(members []*session) {
 		}
 	}
 	for _, s := range members {
-		if s.isSpoke(len(members)) && !sp.fed[s.id] && !sp.rush.lasts() {
+		if s.isSpoke(len(members)) && !sp.fed[s.id] && !sp.loaded() {
 			sp.fed[s.id] = true
 			_ = sp.gossip.AddDirectPeer(peer.AddrInfo{ID: s.id})
 			s.hintSignal.Notify() // for what it has missed

@@ -96,7 +96,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		replica: replica, until: map[record.PublicKey]time.Time{}}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
 		book: book, onDemand: n.onDemand, life: life, meter: n.meter, replica: replica}
-	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, rush: n.rush, querier: n.querier,
+	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, loaded: n.isLoaded, querier: n.querier,
 		bootstrap: n.gate.Bootstrap, calls: map[record.PublicKey]*call{}}
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}

@@ -32,7 +32,7 @@ type rollCall struct {
 	sessions  *sessionTable
 	relayed   *relayedTable
 	onDemand  *onDemand
-	rush      *rush
+	loaded    func() bool // see Node.isLoaded; a failed dial then says little about the way to a member
 	querier   *querier
 	bootstrap func() []peeraddr.Target
 
@@ -56,7 +56,7 @@ func (n *Node) Relayed() map[record.PublicKey]Contact {
 
 func (rc *rollCall) run(ctx context.Context) {
 	for pause.ForBeat(ctx, callEvery) {
-		if rc.wanted.Load() && !rc.rush.lasts() {
+		if rc.wanted.Load() && !rc.loaded() {
 			rc.askSome(ctx)
 		}
 	}
