@@ -39,6 +39,9 @@ func (f *fleet) join() {
 		f.await(f.hosts, hasFile("plain", value))
 	})
 	f.observe("join: afterwards")
+	if isStar() { // shops dial and call each other once, which must not count as rest
+		f.observe("join: later")
+	}
 }
 
 func (f *fleet) rest() {
