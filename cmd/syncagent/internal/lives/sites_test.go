@@ -20,7 +20,10 @@ import (
 
 // These tests run on each shape of network, and expect the same of all: a member behind a relay is a member like any other.
 
-var shopCount = flag.Int("shops", 3, "hosts beside the hub in the tests of sites, at least 3")
+var (
+	shopCount = flag.Int("shops", 3, "hosts beside the hub in the tests of sites, at least 3")
+	outage    = flag.Duration("outage", 12*time.Minute, "how long the hub stays down, in virtual time; at least 12m")
+)
 
 // shape is the layout of a network.
 type shape struct {
@@ -164,7 +167,7 @@ func TestG14_HubStaysDownAfterABadWrite(t *testing.T) {
 		s.hub.stop()
 		time.Sleep(4 * time.Minute)
 		s.wantRefusals(0, 1) // the hub may be first in the order
-		time.Sleep(8 * time.Minute)
+		time.Sleep(*outage - 4*time.Minute)
 		s.wantRefusals(1, 2)
 		for _, h := range s.shops {
 			h.run("put", "/app/file", "its own")
