@@ -36,7 +36,7 @@ func listConnections(ctx context.Context, env *cli.Env, long bool) error {
 	return nil
 }
 
-// markRelayed marks the peers that other hosts lead to. Their failed dials are no fault.
+// markRelayed marks the peers that other hosts lead to. Their failed dials are no fault. Of the rest it says that the dial is not the only cause.
 func markRelayed(ctx context.Context, env *cli.Env, peers []*apiv1.Peer) {
 	unconnected := map[string]*apiv1.Peer{}
 	for _, p := range peers {
@@ -52,9 +52,12 @@ func markRelayed(ctx context.Context, env *cli.Env, peers []*apiv1.Peer) {
 		return // the list of connections is right without it
 	}
 	for _, h := range r.GetHosts() {
-		if p := unconnected[h.GetPeerId()]; p != nil && h.GetState() != apiv1.HostState_HOST_STATE_AWAY {
+		p := unconnected[h.GetPeerId()]
+		if p != nil && h.GetState() != apiv1.HostState_HOST_STATE_AWAY {
 			p.Relayed = true
 			p.Error = ""
+		} else if p.GetError() != "" {
+			p.Error += "; no relay reaches it either"
 		}
 	}
 }

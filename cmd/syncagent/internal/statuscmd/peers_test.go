@@ -93,7 +93,7 @@ func TestPeerBehindARelayHasNoProblem(t *testing.T) {
 	for want, row := range map[string][]string{
 		"relayed, none: it is reached through a relay": peerRow(open, true),
 		"away, none: it is reached through a relay":    peerRow(open, false),
-		"away, timeout": peerRow(closed, true),
+		"away, timeout; no relay reaches it either":    peerRow(closed, true),
 	} {
 		if got := row[3] + ", " + row[9]; got != want {
 			t.Errorf("%q, want %q", got, want)
