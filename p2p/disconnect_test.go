@@ -34,9 +34,7 @@ func TestSilentPeerIsClosed(t *testing.T) {
 		eventually(t, func() bool {
 			return !slices.ContainsFunc(conns, func(c network.Conn) bool { return !c.IsClosed() })
 		}, "silent connection closed on both sides")
-		if !log.has("peer is silent") {
-			t.Error("the connection ended by itself")
-		}
+		eventually(t, func() bool { return log.has("peer is silent") }, "the log names the silence as the cause")
 	})
 }
 
