@@ -197,14 +197,15 @@ func TestSwapUndoesLocalChanges(t *testing.T) {
 			return errors.Join(os.Remove(b.path("a")), os.WriteFile(b.path("a"), []byte("edited"), 0o644))
 		},
 		"name removed": func(b *bench) error { return os.Remove(b.path("a")) },
-		"link turned": func(b *bench) error {
-			return errors.Join(os.Remove(b.path(layout.LiveLink)), os.Symlink("/etc", b.path(layout.LiveLink)))
+		"link turned": func(b *bench) error { // in one step, because a running mirror restores a missing link
+			link := filepath.Join(b.t.TempDir(), "link")
+			return errors.Join(os.Symlink(b.t.TempDir(), link), os.Rename(link, b.path(layout.LiveLink)))
 		},
 		"link removed":       func(b *bench) error { return os.Remove(b.path(layout.LiveLink)) },
 		"generation removed": func(b *bench) error { return os.RemoveAll(b.shownDir()) },
 		"version is a link": func(b *bench) error {
 			d := b.shownDir()
-			return errors.Join(os.Rename(d, d+".x"), os.Symlink("/etc", d))
+			return errors.Join(os.Rename(d, d+".x"), os.Symlink(b.t.TempDir(), d))
 		},
 	}
 	for name, harm := range harms {
