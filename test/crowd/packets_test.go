@@ -12,7 +12,7 @@ const dropLargePackets = `table ip tunnel {
 }
 `
 
-// The path says nothing about the packets that it drops, so TCP stalls on it. The hub's own address is of no use, as in a cloud.
+// The router drops large packets silently, so TCP stalls. The hub announces an unreachable address, as a cloud host does.
 func TestHostJoinsAndReturnsOverAPathThatDropsLargePackets(t *testing.T) {
 	if *size < minHosts || *size > smallFleet || *keep != "" {
 		t.Skip("make crowd runs it beside a small fleet")
