@@ -91,6 +91,7 @@ func (m *meeting) due(now time.Time, members int, found peer.ID) bool {
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
 	report := ad.alarm.onChange(alarmcode.Invitation)
+	started := time.Now()
 	for pause.ForBeat(ctx, meetFirst) {
 		present := map[string]*meeting{}
 		var looking sync.WaitGroup
@@ -102,7 +103,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 			}
 			m := cmp.Or(meetings[t.Text], &meeting{})
 			present[t.Text] = m
-			if m.due(time.Now(), members, t.Peer()) {
+			if m.due(time.Now(), members, t.Peer()) && !ad.awaitsFirstDial(t, started) {
 				m.members = members
 				m.peer = t.Peer()
 				looking.Go(func() { ad.meetAt(ctx, t, m) })
@@ -116,6 +117,18 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		}
 		report(refusal)
 	}
+}
+
+// awaitsFirstDial reports whether a host that has just started is likely to find a known member at an address. A handshake of strangers
+// would then bring nothing, yet both hosts would publish a block for it.
+func (ad *admission) awaitsFirstDial(t peeraddr.Target, started time.Time) bool {
+	if time.Since(started) > nethost.DialTimeout || ad.dialer.HasTried(t) || len(ad.sessions.sorted()) > 0 {
+		return false
+	}
+	if t.Peer() != "" {
+		return ad.gate.IsMember(t.Peer())
+	}
+	return len(ad.replica.Rights().Members()) > 1
 }
 
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.

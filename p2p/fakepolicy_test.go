@@ -18,6 +18,8 @@ type fakePolicy struct {
 	Former  []string                      // keys of hosts that were retired
 	Gone    []record.PublicKey            // hosts that were away for too long
 	Ending  []record.PublicKey            // members that have said that they stop
+
+	Permanent bool // it has a permanent invitation
 }
 
 func (p *fakePolicy) Member(k record.PublicKey) bool  { return slices.Contains(p.Keys, k) }
@@ -25,6 +27,7 @@ func (p *fakePolicy) Members() []record.PublicKey     { return p.Keys }
 func (p *fakePolicy) Absent() []record.PublicKey      { return p.Gone }
 func (p *fakePolicy) Invited(record.PublicKey) bool   { return false }
 func (p *fakePolicy) Stopped(k record.PublicKey) bool { return slices.Contains(p.Ending, k) }
+func (p *fakePolicy) InvitesPermanently() bool        { return p.Permanent }
 func (p *fakePolicy) Serial() uint64                  { return p.Number }
 func (p *fakePolicy) Alias(k record.PublicKey) string { return "" }
 func (p *fakePolicy) Hash() [32]byte                  { return sha256.Sum256(p.text()) }
