@@ -15,6 +15,7 @@ import (
 
 const (
 	callEvery  = time.Second
+	callIdle   = 5 * time.Second // see rests
 	callAtOnce = 4               // members
 	callAgain  = 5 * time.Minute // a relay: among 50 members, that costs about 5 KB
 	callRetry  = 30 * time.Second
@@ -39,6 +40,8 @@ type rollCall struct {
 	wanted      atomic.Bool
 	calls       map[record.PublicKey]*call // the last one of each reachable member
 	undiallable map[record.PublicKey]bool  // the last result of beyondDials
+	idleAt      time.Time                  // when a look last found nobody due
+	idleWith    []*session                 // the connected members then
 }
 
 // call is one question of a rollCall.
@@ -56,14 +59,23 @@ func (n *Node) Relayed() map[record.PublicKey]Contact {
 
 func (rc *rollCall) run(ctx context.Context) {
 	for pause.ForBeat(ctx, callEvery) {
-		if rc.wanted.Load() && !rc.loaded() {
-			rc.askSome(ctx)
+		connected := rc.sessions.sorted()
+		if !rc.wanted.Load() || rc.rests(connected) || rc.loaded() {
+			continue
+		}
+		if asked := rc.askSome(ctx); !asked {
+			rc.idleAt, rc.idleWith = time.Now(), connected
 		}
 	}
 }
 
-// askSome asks the first members that are due.
-func (rc *rollCall) askSome(ctx context.Context) {
+// rests reports whether to leave out a look, which goes through all members. A host with many connections does so while they stay the same.
+func (rc *rollCall) rests(connected []*session) bool {
+	return len(connected) >= neighbours && time.Since(rc.idleAt) < callIdle && slices.Equal(connected, rc.idleWith)
+}
+
+// askSome asks the first members that are due, and reports whether there were any.
+func (rc *rollCall) askSome(ctx context.Context) bool {
 	unconnected := rc.onDemand.unconnected()
 	direct, behind := rc.reachable(unconnected)
 	maps.DeleteFunc(rc.calls, func(k record.PublicKey, _ *call) bool { return !rc.sessions.hasMember(k) && rc.relayed.relay(k) == nil })
@@ -80,7 +92,7 @@ func (rc *rollCall) askSome(ctx context.Context) {
 		}
 	}
 	if len(due) == 0 {
-		return
+		return false
 	}
 	about := rc.withContacts(unconnected)
 	var all sync.WaitGroup
@@ -99,6 +111,7 @@ func (rc *rollCall) askSome(ctx context.Context) {
 		})
 	}
 	all.Wait()
+	return true
 }
 
 // reachable returns the connected members that may be relays, and the members behind relays that this host cannot dial.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/bubble"
 	"syncagent/internal/testslow"
 	"syncagent/test/wire"
 )
@@ -46,6 +47,31 @@ func TestG14_ContactWithAHostThatHasStoppedEnds(t *testing.T) {
 		eventually(t, func() bool { return connectedPeers(shop) == 0 }, "the hub is gone")
 		if c := shop.node.Relayed()[guest.self]; !c.Last.Before(lost) {
 			t.Errorf("waves would wait for it: %+v", c)
+		}
+	})
+}
+
+func TestRollCallRestsOnlyWhileManyConnectionsStayTheSame(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var all []*session
+		for range neighbours + 1 {
+			all = append(all, new(session))
+		}
+		for name, c := range map[string]struct {
+			before, now []*session
+			after       time.Duration
+			want        bool
+		}{
+			"a LAN at rest":            {all, all, callEvery, true},
+			"some time later":          {all, all, callIdle, false},
+			"a connection is lost":     {all, all[1:], callEvery, false},
+			"a connection is replaced": {all[:neighbours], all[1:], callEvery, false},
+			"a shop":                   {all[:2], all[:2], callEvery, false},
+		} {
+			rc := rollCall{idleAt: time.Now().Add(-c.after), idleWith: c.before}
+			if got := rc.rests(c.now); got != c.want {
+				t.Errorf("%s: got %t", name, got)
+			}
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -250,7 +251,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 		}
 	}
 	cutOff := len(connected) == 0 || bootstrapFails && !bootstrapAnswers
-	unproven := p.countUnproven()
+	unproven := sync.OnceValue(p.countUnproven) // a healthy LAN has none
 	wantAll := func(members []member, fallback bool) {
 		place := 0 // among those that are not connected
 		for _, m := range members {
@@ -273,7 +274,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			var rest time.Duration
 			switch {
 			case rare:
-				rest = unprovenRest(m, st, unproven, cutOff)
+				rest = unprovenRest(m, st, unproven(), cutOff)
 				st.resting = now
 			case st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero(): // it may well answer
 				room--
