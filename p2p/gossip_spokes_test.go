@@ -3,6 +3,9 @@ package p2p
 import (
 	"testing"
 	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestHubPassesAWriteOnToAllShopsAtOnce(t *testing.T) {
@@ -20,6 +23,22 @@ func TestHubPassesAWriteOnToAllShopsAtOnce(t *testing.T) {
 			eventuallyIn(t, 50*time.Millisecond, equal(shops...), "a write arrives at once")
 		}
 	})
+}
+
+func TestHostIsNoSpokeWhileTheNetworkIsLoaded(t *testing.T) {
+	t.Parallel()
+	hub := newSession(record.PublicKey{1}, member)
+	hub.since = hub.since.Add(-meshForms)
+	for _, step := range []struct {
+		loaded bool
+		want   codec.Few
+	}{{true, 0}, {false, 1}, {true, 0}} {
+		sp := spokes{loaded: func() bool { return step.loaded }}
+		sp.tellIfFew([]*session{hub})
+		if hub.toldFew != step.want {
+			t.Errorf("loaded %t: the hub was told %d, want %d", step.loaded, hub.toldFew, step.want)
+		}
+	}
 }
 
 func TestOnlyAMemberWithFarFewerConnectionsIsASpoke(t *testing.T) {
