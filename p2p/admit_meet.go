@@ -64,6 +64,7 @@ func (n *Node) serveJoins(ctx context.Context) {
 
 // meeting is the state of the search at one bootstrap address.
 type meeting struct {
+	began   time.Time
 	delay   time.Duration
 	next    time.Time
 	refusal string  // by a host there, at the last look
@@ -91,7 +92,6 @@ func (m *meeting) due(now time.Time, members int, found peer.ID) bool {
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
 	report := ad.alarm.onChange(alarmcode.Invitation)
-	started := time.Now()
 	for pause.ForBeat(ctx, meetFirst) {
 		present := map[string]*meeting{}
 		var looking sync.WaitGroup
@@ -101,9 +101,9 @@ func (ad *admission) meetLoop(ctx context.Context) {
 			if present[t.Text] != nil { // the list has it twice
 				continue
 			}
-			m := cmp.Or(meetings[t.Text], &meeting{})
+			m := cmp.Or(meetings[t.Text], &meeting{began: time.Now()})
 			present[t.Text] = m
-			if m.due(time.Now(), members, t.Peer()) && !ad.awaitsFirstDial(t, started) {
+			if m.due(time.Now(), members, t.Peer()) {
 				m.members = members
 				m.peer = t.Peer()
 				looking.Go(func() { ad.meetAt(ctx, t, m) })
@@ -117,18 +117,6 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		}
 		report(refusal)
 	}
-}
-
-// awaitsFirstDial reports whether a host that has just started is likely to find a known member at an address. A handshake of strangers
-// would then bring nothing, yet both hosts would publish a block for it.
-func (ad *admission) awaitsFirstDial(t peeraddr.Target, started time.Time) bool {
-	if time.Since(started) > nethost.DialTimeout || ad.dialer.HasTried(t) || len(ad.sessions.sorted()) > 0 {
-		return false
-	}
-	if t.Peer() != "" {
-		return ad.gate.IsMember(t.Peer())
-	}
-	return len(ad.replica.Rights().Members()) > 1
 }
 
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
@@ -158,7 +146,10 @@ func invitesPermanently(rights record.Rights) bool {
 func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) {
 	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
-	places, _ := ad.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+	places, _ := ad.dialer.Resolve(ctx, t.Addr)       // the dialer reports a name that is not found
+	if len(places) == 1 && ad.awaitsFirstDial(t, m) { // the dialer would take several places in turn, while one of them may found a network
+		return
+	}
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
@@ -192,6 +183,18 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 		ad.log.Debug("looked for another part of the network", "addr", places[i], "err", err)
 	}
 	m.schedule(answers > 0, time.Now())
+}
+
+// awaitsFirstDial reports whether a host that has just started is likely to find a known member at an address. A handshake of strangers
+// would then bring nothing, yet both hosts would publish a block for it.
+func (ad *admission) awaitsFirstDial(t peeraddr.Target, m *meeting) bool {
+	if time.Since(m.began) > nethost.DialTimeout || ad.dialer.HasTried(t) || len(ad.sessions.sorted()) > 0 {
+		return false
+	}
+	if t.Peer() != "" {
+		return ad.gate.IsMember(t.Peer())
+	}
+	return len(ad.replica.Rights().Members()) > 1
 }
 
 // meet makes the handshake of strangers with the host at one IP address and port, unless that is a connected member. Then it connects:
