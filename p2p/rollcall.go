@@ -60,7 +60,7 @@ func (n *Node) Relayed() map[record.PublicKey]Contact {
 func (rc *rollCall) run(ctx context.Context) {
 	for pause.ForBeat(ctx, callEvery) {
 		connected := rc.sessions.sorted()
-		if !rc.wanted.Load() || rc.rests(connected) || rc.loaded() {
+		if !rc.wanted.Load() || rc.rests(connected) {
 			continue
 		}
 		if asked := rc.askSome(ctx); !asked {
@@ -75,11 +75,20 @@ func (rc *rollCall) rests(connected []*session) bool {
 }
 
 // askSome asks the first members that are due, and reports whether there were any.
+//
+// In a loaded network it asks only connected members, and only if a relay has been lost: a hub that returns may soon fail again.
 func (rc *rollCall) askSome(ctx context.Context) bool {
-	unconnected := rc.onDemand.unconnected()
-	direct, behind := rc.reachable(unconnected)
-	maps.DeleteFunc(rc.calls, func(k record.PublicKey, _ *call) bool { return !rc.sessions.hasMember(k) && rc.relayed.relay(k) == nil })
 	relays, cutAt := rc.relayed.relays()
+	loaded := rc.loaded()
+	if loaded && cutAt.IsZero() {
+		return false
+	}
+	unconnected := rc.onDemand.unconnected()
+	direct, behind := rc.reachable(unconnected, relays)
+	if loaded {
+		behind = nil
+	}
+	maps.DeleteFunc(rc.calls, func(k record.PublicKey, _ *call) bool { return !rc.sessions.hasMember(k) && rc.relayed.relay(k) == nil })
 	var due []*session
 	for _, s := range direct {
 		if c := rc.calls[s.key]; c.isDue(relays[s.key] || rc.isBootstrap(s)) || c.at.Before(later(s.since, cutAt)) {
@@ -115,10 +124,9 @@ func (rc *rollCall) askSome(ctx context.Context) bool {
 }
 
 // reachable returns the connected members that may be relays, and the members behind relays that this host cannot dial.
-func (rc *rollCall) reachable(unconnected []record.PublicKey) (direct []*session, behind []record.PublicKey) {
+func (rc *rollCall) reachable(unconnected []record.PublicKey, relays map[record.PublicKey]bool) (direct []*session, behind []record.PublicKey) {
 	connected := rc.sessions.sorted()
 	beyondDials := rc.beyondDials(unconnected, len(connected))
-	relays, _ := rc.relayed.relays()
 	if len(beyondDials) == 0 && len(relays) == 0 {
 		return nil, nil
 	}

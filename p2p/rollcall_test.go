@@ -51,6 +51,28 @@ func TestG14_ContactWithAHostThatHasStoppedEnds(t *testing.T) {
 	})
 }
 
+func TestG14_LoadedShopAsksOnlyAHubThatHasReturned(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		shop, hub, other := hs[0].node, hs[1].self, hs[2].self
+		knowsOther := func(loaded bool) bool {
+			shop.rollCall.loaded = func() bool { return loaded } // its own goroutine rests, since nobody has called Relayed
+			shop.rollCall.askSome(t.Context())
+			return shop.relayed.relay(other) != nil
+		}
+		if knowsOther(true) || !knowsOther(false) {
+			t.Fatal("the first call has to wait for the end of the load, and no longer")
+		}
+		time.Sleep(time.Second)
+		shop.closePeer(hub.PeerID())
+		eventually(t, func() bool { return shop.relayed.all()[other].Cut }, "the hub is lost")
+		eventually(t, func() bool { return knowsOther(true) }, "the hub is asked again")
+		if shop.rollCall.askSome(t.Context()) {
+			t.Error("it calls through the hub despite the load")
+		}
+	})
+}
+
 func TestRollCallRestsOnlyWhileManyConnectionsStayTheSame(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var all []*session

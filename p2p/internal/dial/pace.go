@@ -11,7 +11,7 @@ import (
 //	signal           is set                               effect
 //	rush             while members are being added, and   a connected host begins an attempt every rushGap or busyGap, and
 //	(p2p/rush.go)    8 have new addresses                 leaves further bootstrap hosts alone; hints, records, roll call
-//	                                                      and spokes wait
+//	                                                      and spokes wait, but see rollCall.askSome
 //	busy             while took >= busyFrom               in a large network, a connected host leaves untried bootstrap hosts
 //	                                                      alone, silent peers get more time, and roll call and spokes wait
 //	wasBusy          for busyFor after busy or rush       a large network stays paced; a host that has connsWhenBusy, and does
