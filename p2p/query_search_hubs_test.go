@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/testslow"
+	"syncagent/p2p/internal/codec"
 )
 
 const slowLine = 200 * time.Millisecond // in each direction: a question through a relay takes longer than searchWait
@@ -50,6 +51,33 @@ func TestLateAnswerOfASecondHubIsNotNobody(t *testing.T) {
 		defer cancel()
 		if !slices.Contains(near.node.Undialled(ctx), far.self) {
 			t.Error("the shop behind the second hub is left out")
+		}
+	})
+}
+
+func TestSearchWithNoTimeLeftIsNotNobody(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		ctx, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		if !slices.Contains(hs[0].node.Undialled(ctx), hs[2].self) {
+			t.Error("the shop behind the hub is left out")
+		}
+	})
+}
+
+func TestUndialledFindsASlowShopThatHasChangedHubs(t *testing.T) {
+	virtualWithLatency(t, slowLine, func(t *testing.T) {
+		hs := chain(t, 3)
+		firstHub, shop := hs[0].node, hs[2].self
+		time.Sleep(syncEvery)
+		lost := newSession(shop, member)
+		lost.hello = &codec.Hello{}
+		lost.noteRoundTrip(2 * slowLine)
+		firstHub.relayed.noteDisconnected(lost)
+		firstHub.sessions.member(hs[1].self).noteRoundTrip(time.Millisecond) // as if all the delay were on the line of the shop
+		if !slices.Contains(firstHub.Undialled(t.Context()), shop) {
+			t.Error("the shop is left out")
 		}
 	})
 }

@@ -29,8 +29,14 @@ type Contact struct {
 type relayedTable struct {
 	mu       sync.Mutex
 	contacts map[record.PublicKey]*relayedContact
-	lost     map[record.PublicKey]time.Time // when direct connections ended, within lingers
-	cutAt    time.Time                      // when a relay was last lost
+	lost     map[record.PublicKey]lostLine // within lingers
+	cutAt    time.Time                     // when a relay was last lost
+}
+
+// lostLine is a direct connection that has ended.
+type lostLine struct {
+	at    time.Time
+	delay time.Duration // see session.delay; 0 if no round trip was measured
 }
 
 type relayedContact struct {
@@ -42,7 +48,7 @@ type relayedContact struct {
 func (c *relayedContact) lasts() bool { return c.relay != nil && c.denied.IsZero() }
 
 func newRelayedTable() *relayedTable {
-	return &relayedTable{contacts: map[record.PublicKey]*relayedContact{}, lost: map[record.PublicKey]time.Time{}}
+	return &relayedTable{contacts: map[record.PublicKey]*relayedContact{}, lost: map[record.PublicKey]lostLine{}}
 }
 
 // noteAnswer takes the answer of a relay: of the members that it was asked about, it is connected to those in near.
@@ -62,7 +68,7 @@ func (t *relayedTable) noteAnswer(relay *session, asked, near []record.PublicKey
 		case !isNear[k] && known != nil && known.key == relay.key:
 			t.contacts[k].denied = time.Now()
 			t.cutBehind(k)
-		case !isNear[k], time.Since(t.lost[k]) < lingers:
+		case !isNear[k], time.Since(t.lost[k].at) < lingers:
 		case known == nil || relay.hops() <= known.hops():
 			t.contacts[k] = &relayedContact{last: time.Now(), relay: relay}
 		}
@@ -84,6 +90,7 @@ func (t *relayedTable) noteCall(member record.PublicKey, relay *session) {
 func (t *relayedTable) noteDisconnected(s *session) {
 	s.mu.Lock()
 	greeted := s.hello != nil
+	line := lostLine{at: time.Now(), delay: 4 * s.rtt}
 	s.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,8 +98,8 @@ func (t *relayedTable) noteDisconnected(s *session) {
 	if !greeted { // a probe
 		return
 	}
-	maps.DeleteFunc(t.lost, func(_ record.PublicKey, at time.Time) bool { return time.Since(at) >= lingers })
-	t.lost[s.key] = time.Now()
+	maps.DeleteFunc(t.lost, func(_ record.PublicKey, l lostLine) bool { return time.Since(l.at) >= lingers })
+	t.lost[s.key] = line
 	delete(t.contacts, s.key) // its connection was the better witness
 	t.cutBehind(s.key)
 }
@@ -144,7 +151,14 @@ func (t *relayedTable) relays() (relays map[record.PublicKey]bool, cutAt time.Ti
 func (t *relayedTable) mayLinger(member record.PublicKey) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return time.Since(t.lost[member]) < lingers
+	return time.Since(t.lost[member].at) < lingers
+}
+
+// lostDelay returns the delay of the line on which this host has just lost a member. A question through a relay crosses that line, too.
+func (t *relayedTable) lostDelay(member record.PublicKey) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lost[member].delay
 }
 
 func (t *relayedTable) all() map[record.PublicKey]Contact {

@@ -177,7 +177,11 @@ func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
 	if leftOut := n.onDemand.undialled(); len(leftOut) > 0 {
 		n.onDemand.connectAll(ctx, n.Near(ctx, leftOut)) // nobody waits for a dial to one that is off
 	}
+	timeIsUp := ctx.Err() != nil // a connected member was late, and the search will ask nobody
 	sr := n.querier.search(ctx, func() []record.PublicKey { return members }, maxRelays, searchWait)
+	if timeIsUp {
+		sr.late.Store(true)
+	}
 	runs := make([]bool, len(members))
 	var all sync.WaitGroup
 	for i, k := range members {
@@ -200,7 +204,8 @@ func (q *querier) mayRun(ctx context.Context, member record.PublicKey, sr *searc
 	case q.sessions.hasMember(member) || q.relayed.relay(member) != nil:
 		return true
 	case route != nil: // but it is no contact, so the relay's connection may be dead
-		_, answered := q.askNear(ctx, route, nil, searchWait/2+2*route.neighbour().delay())
+		delay := route.neighbour().delay() + q.relayed.lostDelay(member)
+		_, answered := q.askNear(ctx, route, nil, searchWait/2+2*delay)
 		return answered
 	}
 	r, _ := q.book.Get(member.PeerID())
