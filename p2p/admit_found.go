@@ -183,7 +183,7 @@ func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answe
 		var err error
 		id := fo.dialer.ConnectedAt(place)
 		if !fo.gate.IsMember(id) || !slices.Contains(fo.answers(), answer{t.Text, id}) { // one handshake tells it that it is sought
-			id, err = fo.admission.meet(ctx, t, place)
+			id, err = fo.admission.meet(ctx, t, place, fo.sessions.hasMember)
 		}
 		nobody := id == "" && errors.As(err, new(nethost.NobodyError))
 		mu.Lock()

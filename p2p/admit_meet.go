@@ -147,9 +147,6 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	places, _ := ad.dialer.Resolve(ctx, t.Addr)       // the dialer reports a name that is not found
-	if len(places) == 1 && ad.awaitsFirstDial(t, m) { // the dialer would take several places in turn, while one of them may found a network
-		return
-	}
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
@@ -161,11 +158,16 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 		m.schedule(true, time.Now())
 		return
 	}
+	// During its first attempt, known members are left to the dialer. For a handshake, both hosts would publish a block.
+	isMet := ad.sessions.hasMember
+	if !ad.dialer.HasTried(t) && time.Since(m.began) < nethost.DialTimeout {
+		isMet = ad.replica.Rights().Member
+	}
 	outcomes := make([]error, len(places))
 	var asking sync.WaitGroup
 	for i, place := range places {
 		if !ad.gate.IsMember(ad.dialer.ConnectedAt(place)) {
-			asking.Go(func() { _, outcomes[i] = ad.meet(ctx, t, place) })
+			asking.Go(func() { _, outcomes[i] = ad.meet(ctx, t, place, isMet) })
 		}
 	}
 	asking.Wait()
@@ -185,22 +187,10 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.schedule(answers > 0, time.Now())
 }
 
-// awaitsFirstDial reports whether a host that has just started is likely to find a known member at an address. A handshake of strangers
-// would then bring nothing, yet both hosts would publish a block for it.
-func (ad *admission) awaitsFirstDial(t peeraddr.Target, m *meeting) bool {
-	if time.Since(m.began) > nethost.DialTimeout || ad.dialer.HasTried(t) || len(ad.sessions.sorted()) > 0 {
-		return false
-	}
-	if t.Peer() != "" {
-		return ad.gate.IsMember(t.Peer())
-	}
-	return len(ad.replica.Rights().Members()) > 1
-}
-
-// meet makes the handshake of strangers with the host at one IP address and port, unless that is a connected member. Then it connects:
+// meet makes the handshake of strangers with the host at one IP address and port, unless that counts as met. Then it connects:
 // the dialer has no address of that host yet, and is content with any one host behind a name.
 // It returns who has answered, also with an error.
-func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) (peer.ID, error) {
+func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string, isMet func(record.PublicKey) bool) (peer.ID, error) {
 	at, err := peeraddr.ParseBootstrap(place)
 	if err != nil {
 		return "", err
@@ -216,7 +206,7 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) 
 	id := s.RemotePeer()
 	key, err := record.PublicKeyOf(id)
 	unwanted := t.ID != "" && id != t.ID
-	alreadyMet := key == ad.self || ad.sessions.hasMember(key)
+	alreadyMet := key == ad.self || isMet(key)
 	if err != nil || unwanted || alreadyMet {
 		return id, err
 	}
