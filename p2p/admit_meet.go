@@ -146,7 +146,7 @@ func invitesPermanently(rights record.Rights) bool {
 func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) {
 	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
-	places, _ := ad.dialer.Resolve(ctx, t.Addr)       // the dialer reports a name that is not found
+	places, _ := ad.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
 	m.refusal = ""
 	s := ad.sessions.of(t.Peer())
 	connected := s != nil && s.role == member
