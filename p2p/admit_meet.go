@@ -158,7 +158,7 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 		m.schedule(true, time.Now())
 		return
 	}
-	// During its first attempt, known members are left to the dialer. For a handshake, both hosts would publish a block.
+	// A handshake makes both hosts publish a block. So a known member gets none until the dialer has tried this address.
 	isMet := ad.sessions.hasMember
 	if !ad.dialer.HasTried(t) && time.Since(m.began) < nethost.DialTimeout {
 		isMet = ad.replica.Rights().Member
@@ -187,7 +187,7 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	m.schedule(answers > 0, time.Now())
 }
 
-// meet makes the handshake of strangers with the host at one IP address and port, unless that counts as met. Then it connects:
+// meet makes the handshake of strangers with the host at one IP address and port, unless isMet holds for its key. Then it connects:
 // the dialer has no address of that host yet, and is content with any one host behind a name.
 // It returns who has answered, also with an error.
 func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string, isMet func(record.PublicKey) bool) (peer.ID, error) {

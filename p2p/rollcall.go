@@ -69,7 +69,8 @@ func (rc *rollCall) run(ctx context.Context) {
 	}
 }
 
-// rests reports whether to leave out a look, which goes through all members. A host with many connections does so while they stay the same.
+// rests reports whether to skip a look. Each look goes through all members, so a host with many connections looks less often while
+// they stay the same.
 func (rc *rollCall) rests(connected []*session) bool {
 	return len(connected) >= neighbours && time.Since(rc.idleAt) < callIdle && slices.Equal(connected, rc.idleWith)
 }
