@@ -314,12 +314,16 @@ func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
 
 // imitate makes a directory of the upper layer look like the real one, as far as the process may. In a user namespace the owner may be
 // one that it cannot name, and a service may not set the setgid bit.
+//
+// It avoids Root.Chmod, which calls fchmodat2. An older systemd refuses that call with EPERM, and Go falls back only after ENOSYS.
 func imitate(upper *os.Root, dir string, info fs.FileInfo) {
 	st := info.Sys().(*syscall.Stat_t)
-	_ = upper.Chown(dir, int(st.Uid), int(st.Gid))
-	if upper.Chmod(dir, info.Mode()) != nil {
-		must(upper.Chmod(dir, info.Mode()&^(fs.ModeSetgid|fs.ModeSetuid)))
+	f := mustValue(upper.Open(dir))
+	_ = f.Chown(int(st.Uid), int(st.Gid))
+	if f.Chmod(info.Mode()) != nil {
+		must(f.Chmod(info.Mode() &^ (fs.ModeSetgid | fs.ModeSetuid)))
 	}
+	must(f.Close())
 }
 
 // copyUp makes a directory and its parents in the upper layer, and reports whether the lower one has it. The kernel refuses to do so for
