@@ -8,6 +8,8 @@ ROUNDS   ?= 40
 HOSTS    ?= 10
 SCENES   ?=
 POLICY   ?=
+SUITE    ?=
+MIRROR   ?=
 TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
@@ -69,8 +71,8 @@ test-all: ## all tests, in random order: the quick ones, the slow ones, and thos
 system: ## the tests of whole agents, of the client and of the packages of commands
 	$(gotest) -shuffle=on $(system)
 
-hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root); TESTFLAGS=-long adds the longest
-	$(GO) test ./test/hosts -count=1 -timeout 40m -v $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
+hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root); SUITE=bullseye selects a release, TESTFLAGS=-long adds the longest
+	$(GO) test ./test/hosts -count=1 -timeout 40m -v -suite '$(SUITE)' -mirror '$(MIRROR)' $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }

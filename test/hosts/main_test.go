@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,6 +28,9 @@ import (
 
 var (
 	deb    = flag.String("deb", "", "the package to install; without it no host is started")
+	suite  = flag.String("suite", "", "the hosts' release of Debian, such as bullseye; the default is this machine's")
+	source = flag.String("mirror", "", "the address of Debian's packages; the default is the one that apt uses here")
+	older  = flag.Bool("older-systemd", false, "make the units refuse the system call fchmodat2, as a systemd does that does not know it")
 	atOnce = flag.Int("at-once", 3, "how many tests run side by side; their hosts wait most of the time")
 )
 
@@ -37,7 +41,7 @@ const packages = "systemd,systemd-sysv,dbus,iproute2,procps,nginx-light,haproxy,
 
 // applicationPackages are only on the hosts of applicationsTest, as they make every boot slower.
 const (
-	applicationPackages = "openssh-server sudo postgresql postfix bind9 bind9-dnsutils prometheus"
+	applicationPackages = "openssh-server sudo postgresql postfix bind9 bind9-dnsutils prometheus mariadb-server mariadb-plugin-provider-lz4"
 	applicationsTest    = "TestApplications"
 )
 
@@ -51,6 +55,9 @@ func TestMain(m *testing.M) {
 	}
 	if reason := missing(); reason != "" {
 		fmt.Println("no host was started, and no example typed:", reason)
+		if *suite != "" { // success would say that the product works on that release
+			os.Exit(1)
+		}
 	} else {
 		if err := runApart(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -80,16 +87,19 @@ func missing() string {
 	return ""
 }
 
-// mirror returns where apt gets Debian from on this machine, and which release.
+// mirror returns where the hosts get Debian from, and which release. What the flags leave open is as on this machine.
 func mirror() (address, release string, err error) {
+	if *source != "" && *suite != "" {
+		return *source, *suite, nil
+	}
 	out, _ := exec.Command("apt-get", "indextargets", "--format", "$(REPO_URI) $(CODENAME)", "Created-By: Packages", "Origin: Debian", "Component: main").Output()
 	for line := range strings.Lines(string(out)) {
 		address, release, _ = strings.Cut(strings.TrimSpace(line), " ")
 		if release != "" && !strings.Contains(release, "-") { // bookworm, not bookworm-updates
-			return address, release, nil
+			return cmp.Or(*source, address), cmp.Or(*suite, release), nil
 		}
 	}
-	return "", "", errors.New("apt has no source of Debian's packages")
+	return "", "", errors.New("apt has no source of Debian's packages: set SUITE and MIRROR")
 }
 
 // debian returns the directory with a fresh system. The first call takes a minute; later ones find it below /var/tmp.
@@ -223,7 +233,13 @@ env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot /mnt/root sh 
 	for generator in /lib/systemd/system-generators/systemd-*; do
 		ln -s /dev/null "/etc/systemd/system-generators/${generator##*/}"
 	done'
-cp -a /mnt/upper "$3"`, "sh", pkg, system, layer)
+if [ "$4" = true ]; then
+	for unit in syncagent syncagent-mirror@ syncagent-render@ syncagent-services; do
+		mkdir "/mnt/root/lib/systemd/system/$unit.service.d"
+		printf '[Service]\nSystemCallFilter=~fchmodat2\n' >"/mnt/root/lib/systemd/system/$unit.service.d/older.conf"
+	done
+fi
+cp -a /mnt/upper "$3"`, "sh", pkg, system, layer, strconv.FormatBool(*older))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("install %s: %w: %s", pkg, err, out)
 	}
