@@ -20,7 +20,7 @@ type Kind struct {
 	Restart bool   // it stays until the agent is started again: it reports something that happened; others end by themselves
 }
 
-// Kinds are all codes that there are. docs/operations.md lists them with their meaning.
+// Kinds are all codes that there are. docs/alarms.md lists them with their meaning.
 var Kinds = func() (kinds []Kind) {
 	for _, k := range alarmcode.All() {
 		kinds = append(kinds, Kind{Code: k.Code, Means: k.Means, Hint: k.Hint, Restart: k.Ends == alarmcode.AtRestart})

@@ -2,7 +2,7 @@
 // the list of those that stand.
 //
 // To add an alarm, add a row to table.go, raise it by the row's variable, and run `make proto`. That writes the tables of
-// docs/operations.md and the lists of codes in configs/alerts.yml. Codes are stable: programs of others look for them.
+// the manual and the lists of codes in configs/alerts.yml. Codes are stable: programs of others look for them.
 package alarmcode
 
 import (

@@ -12,7 +12,7 @@ import (
 	"syncagent/internal/cause"
 )
 
-var update = flag.Bool("update", false, "write the alarms into docs/operations.md and configs/alerts.yml")
+var update = flag.Bool("update", false, "write the alarms into docs/alarms.md, docs/operations.md and configs/alerts.yml")
 
 func TestTable(t *testing.T) {
 	seen := map[string]bool{}
@@ -60,8 +60,10 @@ func TestGeneratedManual(t *testing.T) {
 	}
 	const tableAfter = `(?m)^\| %s \|\n\|[-|]+\n((?:\|.*\n)+)`
 	generate(t, "../../docs/operations.md", map[string]string{
+		fmt.Sprintf(tableAfter, `alarms \| how urgent`): now.String() + today.String() + "| all others | on the next working day |\n",
+	})
+	generate(t, "../../docs/alarms.md", map[string]string{
 		fmt.Sprintf(tableAfter, `code \| what it means`): meanings.String(),
-		fmt.Sprintf(tableAfter, `alarms \| how urgent`):  now.String() + today.String() + "| all others | on the next working day |\n",
 		`stays until you restart the agent:\s([^.]*)\.`:  quoted(func(k Kind) bool { return k.Ends == AtRestart }),
 		`A restart also ends\s([^.]*),\seven if`:         quoted(func(k Kind) bool { return k.Ends == WithCauseOrRestart }),
 	})

@@ -8,7 +8,7 @@ var (
 	filesNeeded   = Urgency{Pages: true, Text: "now, if an application on that host needs the new files"}
 	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
 	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
-	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](policy.md#revoke-a-host)"}
+	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](policy-rules.md#revoke-a-host)"}
 	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has it until it is admitted"}
 	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
 	checkDisk     = Urgency{Text: "today: check the disk of that host. It fetches what the others have"}

@@ -53,8 +53,6 @@ func TestFleet(t *testing.T) {
 			begins: "sed -i", on: "web1",
 			then: "web1: ! grep ^first_policy fleet/syncagent.yaml\nweb1: syncagent config check --config fleet/syncagent.yaml",
 		},
-		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
-		example{begins: "#cloud-config", except: "so does cloud-init"},
 		example{begins: "web2$ syncagent config check"},
 		example{
 			begins: "mirrors:", on: "web2",
@@ -62,10 +60,13 @@ func TestFleet(t *testing.T) {
 			then: "web2: runuser -u nobody -- grep shared /run/syncagent/conf/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +
 				"web2: sed s,/run/syncagent/,/srv/, /etc/syncagent/syncagent.yaml >draft; syncagent config check --config draft 2>&1 | grep ReadWritePaths=-/srv/conf",
 		},
+	)
+	r.read("docs/joining.md",
+		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
 		example{begins: "echo 'include", on: "web1 web2 web3"},
 		example{begins: "cat > www/https.conf", on: "web1", before: "web1: " + newCertificate, then: "web1: " + servedByAll},
-		example{begins: "web1$ syncagent acl admit web2"},
-		example{begins: "syncagent acl show", on: "web1", then: "web3: syncagent acl can web2 write /db | grep @db"},
+		example{begins: "#cloud-config", except: "so does cloud-init"},
+		example{begins: "web1$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
 		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3")},
 		example{begins: "web1$ syncagent hosts -l", then: "web1: syncagent get /motd | grep still; syncagent get /ready"},

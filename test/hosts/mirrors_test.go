@@ -20,16 +20,18 @@ syncagent put /config/app/app.ini one`)
 		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
 		example{begins: "mirrors:\n  - name: app", on: "web1", then: "web1: grep /config/app/app.ini /srv/app/reloaded"},
 		example{begins: "web1$ syncagent mirror"},
+		example{
+			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
+			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
+		},
+	)
+	r.read("docs/mirror-rules.md",
 		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
 		example{
 			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{name: app, prefix: /config/app, dir: /srv/app}]\ntriggers:"},
 			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
 		},
 		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, on_change", on: "web1"},
-		example{
-			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
-			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
-		},
 		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: readlink /srv/certs/tls.key | grep syncagent-data"},
 		example{begins: "/srv/certs/tls.crt", except: "it shows what the mirror above made"},

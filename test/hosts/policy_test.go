@@ -4,7 +4,8 @@ import "testing"
 
 // TestPolicy narrows the policy of a fleet of three. web4 joins with a token, web2 is retired and replaced, and then web4 and web3 are revoked.
 func TestPolicy(t *testing.T) {
-	fleetOf(t, 4, 3).read("docs/policy.md",
+	r := fleetOf(t, 4, 3)
+	r.read("docs/policy.md",
 		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
 		example{begins: "syncagent acl admit web1", on: "web1", before: "web3: syncagent put /certs/early kept --wait all"},
 		example{
@@ -27,16 +28,18 @@ func TestPolicy(t *testing.T) {
 			then: "web3: ! syncagent acl can web2 read /certs\nweb3: syncagent get /certs/late | grep yes",
 		},
 		example{
+			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
+			then: "web1: syncagent history /certs/web/tls.key | grep deploy",
+		},
+	)
+	r.read("docs/policy-rules.md",
+		example{
 			begins: "web1$ syncagent acl revoke", then: "web2: syncagent get /both/y && ! syncagent get /both/x",
 			before: "web2: " + startsFromFile + "\nweb1: syncagent acl admit web2 --replace -y",
 		},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
 			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",
-		},
-		example{
-			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
-			then: "web1: syncagent history /certs/web/tls.key | grep deploy",
 		},
 		rules("cn:grafana"),
 	)

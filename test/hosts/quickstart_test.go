@@ -37,10 +37,6 @@ func TestReadme(t *testing.T) {
 			then: "web1: syncagent put /ready yes --wait 2",
 		},
 		example{begins: "web2$ syncagent mirror", then: "web2: systemctl is-active nginx"},
-		example{
-			begins: "web1$ syncagent init", before: "web1: " + lost + "\nweb2: syncagent services remove web; " + lost,
-			then: "web1: syncagent put /ready yes --wait web2",
-		},
 	)
 }
 
