@@ -16,7 +16,7 @@ func TestInstall(t *testing.T) {
 			before: "web1: syncagent init --name web1; systemctl enable --now syncagent; syncagent mirror /certs/web /etc/ssl/web --service web",
 		},
 		example{
-			begins: "systemctl stop syncagent\nmv", on: "web1", then: "web1: syncagent get /certs/web/a | grep kept",
+			begins: "syncagent leave", on: "web1", then: "web1: syncagent get /certs/web/a | grep kept",
 			before: "web1: echo kept | syncagent put /certs/web/a -; mkdir old; dpkg-deb -R syncagent_1_amd64.deb old; sed -i 's/^Version: .*/Version: 0.0.0~0/' old/DEBIAN/control; dpkg-deb -Znone -b old syncagent_OLD.deb\n" +
 				"web2: syncagent join TOKEN --name web2; systemctl enable --now syncagent\n" +
 				"web1: syncagent acl admit 'identity web2 12D3KooW...'; syncagent put /ready yes --wait all",
