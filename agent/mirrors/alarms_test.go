@@ -79,7 +79,7 @@ func TestStatusOfACommandThatWasKilled(t *testing.T) {
 	if r.RunPending(t.Context(), nil) == nil {
 		t.Fatal("it did not fail")
 	}
-	if got := triggerStatus(r)[0].GetLastOutput(); got != "begun\nrun command: timed out after 3s" {
+	if got := triggerStatus(r)[0].GetLastOutput(); got != "begun\nrun command: timed out after 3s (if it needs longer, raise `timeout` or --command-timeout)" {
 		t.Errorf("output %q", got)
 	}
 }

@@ -15,6 +15,7 @@ type arrivals struct {
 	box     *inbox      // nil: the source is not watched yet, or at all
 	lasting atomic.Bool // the box has a change that is not Change.Expiring, other than a delete
 	urgent  atomic.Bool // it has one that is not Change.Listed
+	rights  atomic.Bool // the policy has changed
 }
 
 // open returns the box that receive fills from now on.
@@ -27,6 +28,7 @@ func (in *arrivals) open() *inbox {
 func (in *arrivals) take() map[string]Change {
 	in.lasting.Store(false)
 	in.urgent.Store(false)
+	in.rights.Store(false)
 	return in.box.Take()
 }
 
@@ -63,6 +65,7 @@ func (in *arrivals) deletesLasting(path string, c Change) bool {
 func (in *arrivals) receive(c Change) error {
 	switch {
 	case c.Rights:
+		in.rights.Store(true)
 		in.box.Wake()
 	case c.Path == "":
 		in.box.Reach(c.Reached)

@@ -115,6 +115,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			retry.startOver()
 		}
 		synced = true
+		s.backlog.onlyRetries = false
 		if err := s.trySettings(ctx); err != nil {
 			return synced, err
 		}
@@ -176,6 +177,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 		case <-retryDue:
 			retry.begin()
+			s.backlog.onlyRetries = now.NextExpiry.IsZero() || time.Now().Before(now.NextExpiry)
 			s.takeLocal()
 			s.retryFailed()
 		case <-recheck.C:
@@ -214,6 +216,7 @@ func (s *session) retryFailed() {
 
 // take makes the changes that have come part of what is wanted.
 func (s *session) take() {
+	s.backlog.onlyRetries = false
 	for p := range s.todo.found().retained { // the right to read them may be back
 		s.todo.mark(p)
 	}

@@ -21,6 +21,7 @@ const owedName = journal.Trial
 type loader struct {
 	site
 	commands *commands
+	backlog  *backlog
 
 	failure   string // why the run that is owed failed; empty: none is owed, or none has run
 	output    []byte // of that run
@@ -43,6 +44,7 @@ func (ld *loader) stepEnded() { ld.recovered = false }
 
 // try runs the command for changed paths.
 func (ld *loader) try(ctx context.Context, paths []string) trigger.Result {
+	defer ld.backlog.block(!ld.ran)()
 	ld.ran = true
 	return ld.commands.try(ctx, paths)
 }

@@ -65,7 +65,8 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}
-	s.loader = &loader{site: at, commands: s.commands}
+	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
+	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
 	if o.publishes() {
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
@@ -74,6 +75,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	// The stepper calls the applier, whose parts ask it about the step that is under way.
 	target := &directory{fetcher: s.fetcher, beforeRetry: s.loader.beforeRetry}
 	s.stepper = newStepper(at, m.gate, target)
+	s.backlog.stepper = s.stepper
 
 	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
@@ -83,7 +85,9 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
 		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer,
-		prober: &prober{site: at, ledger: s.ledger, commands: s.commands, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields},
+		prober: &prober{
+			site: at, ledger: s.ledger, commands: s.commands, backlog: s.backlog, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields,
+		},
 		beforeProbe: func() {
 			swaps.unshareBeforeProbe()
 			settings.probeBegins()

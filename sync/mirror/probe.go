@@ -24,6 +24,7 @@ type prober struct {
 	site
 	ledger   *ledger
 	commands *commands
+	backlog  *backlog
 	overtake func(gaveWay bool) (waits, mayRepair bool) // see arrivals.overtake
 	board    *board
 	yields   *int // probes in a row that gave way to a later change, in any session
@@ -41,6 +42,7 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 	pr.ledger.notify()
 	pr.o.Triggers.Ignore()
 	defer pr.o.Triggers.Changing(ctx)
+	defer pr.backlog.block(false)()
 	if pr.once {
 		_ = pr.o.Triggers.RunPending(ctx, pr.o.ran(pr.j)) // Loaded finds what failed
 	}

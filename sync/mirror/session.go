@@ -40,6 +40,7 @@ type session struct {
 
 	renewals    *renewals
 	arrivals    *arrivals
+	backlog     *backlog
 	owner       *ownership
 	ledger      *ledger
 	fetcher     *fetcher

@@ -108,7 +108,7 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	case ctx.Err() != nil:
 		r.Err = fmt.Errorf("run command: %w", ctx.Err())
 	case stopped:
-		r.Err = fmt.Errorf("run command: timed out after %s", c.Timeout)
+		r.Err = fmt.Errorf("run command: %w after %s", ErrTimedOut, c.Timeout)
 	default:
 		r.Err = fmt.Errorf("run command: %w", err)
 	}

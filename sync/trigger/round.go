@@ -113,6 +113,7 @@ func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, en
 		r.change(func() { maps.DeleteFunc(r.commands, func(k string, _ bool) bool { return slices.Contains(own, k) }) })
 	}
 	if !r.await(ctx, forever, func() bool {
+		t.takes = own
 		if slices.ContainsFunc(own, busy) {
 			return false
 		}
@@ -160,6 +161,18 @@ func (r *Round) sameCommand(t *state) (others []*state) {
 		}
 	}
 	return others
+}
+
+// excludedBy returns the triggers that cannot start a run while that of t is under way.
+func (r *Round) excludedBy(t *state) (excluded []*state) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range r.triggers {
+		if slices.ContainsFunc(other.takes, func(key string) bool { return slices.Contains(t.takes, key) }) {
+			excluded = append(excluded, other)
+		}
+	}
+	return excluded
 }
 
 // await calls try until it returns true, and reports false if ctx ends or the time is over before. Try has mu.

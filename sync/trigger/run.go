@@ -1,7 +1,6 @@
 package trigger
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +64,11 @@ func (r *Runner) RunPending(ctx context.Context, done Done) error {
 func (r *Runner) Try(ctx context.Context, c Command, run func(context.Context, Command, []byte, []string) Result, changes []Change) Result {
 	t := r.newState(Spec{Path: "/", Args: c.Args, Timeout: c.Timeout})
 	t.trial = true
-	t.run = func(ctx context.Context, stdin []byte, env ...string) Result { return run(ctx, c, stdin, env) }
+	t.timeouts = &r.trialTimeouts
+	t.run = func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
+		c.Timeout = limit
+		return run(ctx, c, stdin, env)
+	}
 	t.add(time.Now(), 0, changes)
 	defer r.join(nil, t)()
 	r.Ignore() // its files are in place
@@ -117,11 +120,9 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts 
 		parts[i] = one.take()
 		maps.Copy(changed.paths, parts[i].paths)
 	}
-	longest := slices.MaxFunc(all, func(a, b *state) int { return cmp.Compare(a.spec.Timeout, b.spec.Timeout) })
 	t.work.Begin()
 	defer t.work.End()
-	t.work.Allow(longest.spec.command().Timeout)
-	res := longest.run(ctx, changed.stdin(t.spec.Null),
+	res := r.runInTime(ctx, t, all, changed.stdin(t.spec.Null),
 		"SYNCAGENT_PREFIX="+r.o.Prefix, "SYNCAGENT_DIR="+r.o.Dir,
 		"SYNCAGENT_CHANGED="+strconv.Itoa(len(changed.paths)), "SYNCAGENT_WRITE="+changed.writes())
 	t.work.Step()

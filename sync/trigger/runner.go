@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -48,6 +49,9 @@ type Runner struct {
 	triggers []*state
 	slots    chan struct{}
 	mirror   *mirror
+
+	blocked       atomic.Pointer[Blocked] // nil: the mirror waits for no command
+	trialTimeouts atomic.Int64            // state.timeouts of all calls of Try
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool

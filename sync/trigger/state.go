@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/fault"
@@ -22,10 +23,14 @@ type state struct {
 	mirror *mirror
 	spec   Spec
 	key    string // see Spec.key
-	run    func(ctx context.Context, stdin []byte, env ...string) Result
+	run    func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result
 	trial  bool          // see Runner.Try
 	wake   chan struct{} // receives when something was added
 	work   stall.Timer   // of its command
+
+	timeouts *atomic.Int64            // runs that have timed out since the last success, see overtime.go
+	blocked  *atomic.Pointer[Blocked] // of its mirror
+	takes    []string                 // the keys in Round.commands that its last run has asked for; Round.mu guards it
 
 	hurries            bool // it has the default debounce
 	retryMin, retryMax time.Duration
@@ -57,9 +62,14 @@ func (r *Runner) newState(s Spec) *state {
 	s.DebounceMin = cmp.Or(s.DebounceMin, r.o.DebounceMin)
 	s.DebounceMax = max(s.DebounceMin, cmp.Or(s.DebounceMax, r.o.DebounceMax))
 	s.Splay = cmp.Or(s.Splay, r.o.Splay)
+	run := func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
+		c := s.command()
+		c.Timeout = limit
+		return c.Run(ctx, stdin, env...)
+	}
 	return &state{
-		mirror: r.mirror, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
-		key: s.key(), hurries: hurries, retryMin: r.o.RetryMin, retryMax: r.o.RetryMax,
+		mirror: r.mirror, spec: s, run: run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
+		key: s.key(), hurries: hurries, retryMin: r.o.RetryMin, retryMax: r.o.RetryMax, timeouts: &atomic.Int64{}, blocked: &r.blocked,
 		status: Status{Name: s.Name, Path: s.Path, Command: s.title(), Splay: s.Splay},
 	}
 }

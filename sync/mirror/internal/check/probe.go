@@ -115,7 +115,8 @@ func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths l
 				continue
 			}
 			done = false
-			if why := triggers.Failed(trigger.Change{Path: record.Join(prefix, path), Write: mark.Write}); why != "" {
+			why := triggers.Failed(trigger.Change{Path: record.Join(prefix, path), Write: mark.Write})
+			if why != "" && !triggers.RecoversFromTimeout() { // the run for a rollback has more time, and may succeed
 				return false, fmt.Errorf("it cannot test the change: %s", why)
 			}
 		}

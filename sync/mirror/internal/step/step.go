@@ -113,6 +113,7 @@ type Stepper struct {
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
 	step       step                // that is under way
+	rest       Rest                // beside that step
 	asked      askedChange
 	rollout    refusedRollout
 	tried      attempts
@@ -240,6 +241,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if err := s.takeReleased(ctx, &all); err != nil {
 		return false, err
 	}
+	defer s.noteRest(&all)()
 	s.publishAside(all.aside, all.top)
 	whole := s.wholeStep(p, all)
 	if err := s.keepRefusal(all, whole); err != nil {

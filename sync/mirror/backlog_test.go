@@ -1,0 +1,75 @@
+package mirror
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"syncagent/sync/trigger"
+)
+
+// startSlow fills the directory, and starts the mirror again after some writes. From then on its command times out, unless it has more
+// time than the setting. Then overtime decides.
+func startSlow(t *testing.T, first []op, write func(*guardedBench), overtime func(context.Context) error) *guardedBench {
+	g := newGuardedBench(t, "rollback")
+	g.opt.Timeout = 10 * time.Millisecond
+	g.src.write(first...)
+	g.restart()
+	g.stop()
+	write(g)
+	g.m = g.mirror()
+	g.m.run = func(ctx context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+		if c.Timeout == g.opt.Timeout {
+			return trigger.Result{Err: trigger.ErrTimedOut}
+		}
+		return trigger.Result{Err: overtime(ctx)}
+	}
+	g.stop = g.start(g.m)
+	return g
+}
+
+func TestRollbackGivesASlowApplicationMoreTime(t *testing.T) {
+	t.Parallel()
+	change := func(g *guardedBench) { g.src.write(put("/p/conf", "2")) }
+	g := startSlow(t, []op{put("/p/conf", "1")}, change, func(context.Context) error { return nil })
+	eventually(t, "the refusal", func() bool { return g.m.Status().State == StateIncomplete })
+	if why := g.m.Status().LastError; !strings.Contains(why, "`timeout`") || strings.Contains(why, "tried again") {
+		t.Errorf("the alarm says %q", why)
+	}
+	g.await("conf=1")
+}
+
+// In overtime the command hangs until it is killed.
+func TestNothingWaitsForOvertime(t *testing.T) {
+	t.Parallel()
+	nothing := func(*guardedBench) {}
+	revoke := func(g *guardedBench) { g.src.writeFor(Revoked, del("/p/key")) }
+	for name, c := range map[string]struct {
+		ttl           time.Duration
+		before, later func(*guardedBench)
+	}{
+		"a later change":                 {time.Hour, nothing, func(g *guardedBench) { g.src.write(del("/p/key")) }},
+		"a later revocation":             {time.Hour, nothing, revoke},
+		"a revocation in the same step":  {time.Hour, revoke, nothing},
+		"the expiry of a replaced value": {2 * time.Second, func(g *guardedBench) { g.src.write(put("/p/key", "2")) }, nothing},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var hangs atomic.Bool
+			first := []op{put("/p/conf", "1"), put("/p/key", "1").until(time.Now().Add(c.ttl))}
+			g := startSlow(t, first, func(g *guardedBench) {
+				g.src.write(put("/p/conf", "2"))
+				c.before(g)
+			}, func(ctx context.Context) error {
+				hangs.Store(true)
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			eventually(t, "the run of the rollback", hangs.Load)
+			c.later(g)
+			eventually(t, "the key is gone", func() bool { return !strings.Contains(stateOf(g.dir), "key=1") })
+		})
+	}
+}
