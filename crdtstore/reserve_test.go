@@ -60,6 +60,11 @@ func TestReserveTakesLocalDeletesAlone(t *testing.T) {
 		if !errors.Is(err, ErrDiskFull) {
 			t.Errorf("%d %%: a put beside a delete: %v", percent, err)
 		}
+		_, err = a.Write(t.Context(), []Op{{Path: "/old", Delete: true, Mirrored: true}})
+		if !errors.Is(err, ErrDiskFull) {
+			t.Errorf("%d %%: the delete of a mirror: %v", percent, err)
+		}
+		eventually(t, "the alarm names rm", func() bool { return strings.Contains(a.alarmText("disk-full"), "syncagent rm") })
 		a.deletePath("/old")
 		if got := a.tree(); got != "" {
 			t.Errorf("%d %%: %q is left", percent, got)

@@ -267,6 +267,10 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	if err != nil && api.ErrorOf(err).Message == api.UnknownField && edits[0].Past && edits[0].Content == nil { // an older agent
 		return s.writeTwice(ctx, edits[0])
 	}
+	puts := slices.ContainsFunc(edits, func(e mirror.Edit) bool { return !e.Delete })
+	if codeOf(err) == api.CodeDiskFull && !puts { // only these paths fail, so that mode both still takes the changes of other hosts
+		return record.Version{}, fmt.Errorf("%w: %w; or delete the value with syncagent rm", mirror.ErrRefused, err)
+	}
 	if err != nil {
 		return record.Version{}, editError(err)
 	}

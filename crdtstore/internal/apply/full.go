@@ -24,9 +24,9 @@ type fullness int
 
 const (
 	notFull      fullness = iota
-	inReserve             // less than MinFree is left: chunks of large values, and local writes other than deletes
+	inReserve             // less than MinFree is left: chunks of large values, and local writes other than a user's deletes
 	belowHalf             // less than half of it: the blocks and entries of others
-	withoutSpace          // local deletes
+	withoutSpace          // a user's deletes
 )
 
 const (
@@ -36,13 +36,15 @@ const (
 	fullLook = 5 * time.Second
 )
 
-// refuses reports whether a local write is refused.
+// refuses reports whether a local write is refused. A mirror's deletes stop together with its puts: a file that is removed and built
+// again would otherwise be missing on all other hosts.
 func (f fullness) refuses(w *Write) bool {
 	if f == notFull {
 		return false
 	}
 	puts := slices.ContainsFunc(w.made, func(e madeEntry) bool { return e.Kind != record.KindDelete })
-	return puts || f == withoutSpace
+	mirrored := slices.ContainsFunc(w.ops, func(op Op) bool { return op.Mirrored })
+	return puts || mirrored || f == withoutSpace
 }
 
 // errFull returns the answer to writes while the reserve of free disk is used up.
@@ -88,7 +90,7 @@ func (l *Loop) lookAtDisk() fullness {
 	_, now := l.Clock.Now()
 	if l.full != before || now-l.fullSaid >= fullLook {
 		l.fullSaid = now
-		l.Alarm(alarmcode.DiskFull, l.whyFull(free)+l.describeSize())
+		l.Alarm(alarmcode.DiskFull, l.whyFull(free)+l.full.describeDeletes()+l.describeSize())
 	}
 	return l.full
 }
@@ -107,6 +109,14 @@ func (l *Loop) whyFull(free uint64) string {
 	}
 	return fmt.Sprintf("free space fell to %d MiB, and %d MiB are kept in reserve: %s; free some space or lower store.min_free",
 		free>>20, l.MinFree>>20, refused)
+}
+
+// describeDeletes returns the part of the alarm that says how values can still be deleted.
+func (f fullness) describeDeletes() string {
+	if f == withoutSpace {
+		return ""
+	}
+	return "; mirrors here publish no removals either, but syncagent rm still works"
 }
 
 // describeSize returns the end of the alarm, which is empty while the size is not known.
