@@ -42,6 +42,11 @@ var guards = []guard{
 		`return true`, "TestG6_G10_AttacksByBlocks|TestG6_AttacksByPolicies", ""},
 	{"time far ahead", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, `return true`,
 		"TestG6_G10_AttacksByBlocks", "time_far_ahead"},
+	// What keeps versions from being dropped, and values from being deleted by mistake.
+	{"another author ends a run", `s.Author != slots[from].Author || !r.Allowed(s)`, `!r.Allowed(s)`, "TestAnotherAuthorEndsARun", "2 authors"},
+	{"a restore does not guess", `if l.slot.Visible(n.now) && !l.slot.HasTTL() {`, `if false {`, "TestAge_RestoreDoesNotGuessBelowAPlainValue", "would delete"},
+	{"a publisher forgets its files", `(head.Prefix != m.o.Prefix || m.o.publishes())`, `head.Prefix != m.o.Prefix`,
+		"TestPublisherThatReturnsToItsDirectoryDeletesNothing", ""},
 	// What other users and authors of templates can make a host do.
 	{"links of other users", `controller == (user{}) || controller.owns(w.at)`, `true || controller.owns(w.at)`, "TestLinksOfOtherUsers", "want followed false"},
 	{"what is opened is what was checked", `!os.SameFile(w.at.info, opened)`, `!os.SameFile(w.at.info, opened) && false`,
