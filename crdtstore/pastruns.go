@@ -3,6 +3,7 @@ package crdtstore
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"syncagent/crdtstore/internal/view"
 )
@@ -15,6 +16,10 @@ func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun b
 	shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return l.slot != nil && s.Version == l.slot.Version })
 	if shown < 0 {
 		return false, nil
+	}
+	older := slots[shown+1:]
+	if i := slices.IndexFunc(older, (*view.Slot).Has); i >= 0 {
+		l.replaced = older[i]
 	}
 	rules := n.rules()
 	before := view.HeldBelow(slots, shown, rules)
@@ -52,6 +57,29 @@ func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun b
 		l.then, l.renewed = below, true
 	}
 	return inRun, nil
+}
+
+// expiresSoon is the longest time for which a restore leaves a value that may be no renewal.
+const expiresSoon = time.Hour
+
+// isLive tells a backend from a temporary grant that was corrected or given again: both have several versions with a TTL. The shown value
+// counts as live if it expires soon, or if its put repeated the content of a version that had not expired.
+func (n *Snapshot) isLive(l *listed, expires time.Time) (bool, error) {
+	if expires.UnixMilli()-n.now <= expiresSoon.Milliseconds() {
+		return true, nil
+	}
+	if l.replaced == nil {
+		return false, nil
+	}
+	last, lastErr := l.slot.Read(n.read)
+	before, beforeErr := l.replaced.Read(n.read)
+	switch err := errors.Join(lastErr, beforeErr); {
+	case errors.Is(err, ErrCorrupt):
+		return false, nil // a backend returns with its next put
+	case err != nil:
+		return false, err
+	}
+	return last.SameValue(before) && !before.Expired(l.slot.Version.HLC.Milli()), nil
 }
 
 // describe notes what the entry of a slot says, unless it is damaged. The slot may be nil.

@@ -16,9 +16,14 @@ func (l *life) renew(n *simNode) {
 	path := l.model.paths[k]
 	every := []time.Duration{20 * time.Minute, 20 * time.Minute, 8 * time.Hour}[l.rand.IntN(3)]
 	var moments []int64 // between two writes, further from both than good clocks differ
-	for i := range 28 {
+	var value []byte
+	const writes = 28
+	for i := range writes {
+		if i < writes-1 { // the last put repeats its value, which shows that it is a renewal
+			value = l.value()
+		}
 		l.now += every.Milliseconds()
-		op := Op{Path: path, Value: l.value(), Expires: time.UnixMilli(l.now).Add(2*every + 90*time.Minute)}
+		op := Op{Path: path, Value: value, Expires: time.UnixMilli(l.now).Add(2*every + 90*time.Minute)}
 		if i == 0 || i < 16 && l.chance(10) {
 			op = l.op(path)
 		}
@@ -37,7 +42,7 @@ func (l *life) checkPast(path string, moments []int64) {
 		if !l.policy.read[n.id][slices.Index(l.model.paths, path)] {
 			continue
 		}
-		for _, moment := range moments[:len(moments)-1] {
+		for _, moment := range moments[:len(moments)-2] {
 			want := l.ledger.at(path, moment).valueAt(n.store.clock.Milli())
 			switch got := n.changedSince(path, moment); {
 			case got.Size < 0 && l.now-moment > promisedHistory.Milliseconds():

@@ -29,7 +29,8 @@ type listed struct {
 	read  bool
 	item  *Item // nil: nothing
 
-	renewed bool // for Changed: slot continues a run of renewals, or the moment lies inside one
+	replaced *view.Slot // for Changed: the nearest held version below slot, of any author; nil: none
+	renewed  bool       // for Changed: slot continues a run of renewals, or the moment lies inside one
 }
 
 func (l *listed) place() (p view.Place) {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 
@@ -187,6 +188,18 @@ type Content struct {
 	Raw    []byte
 	Size   int64 // of the value, also if it is in chunks or gone
 	IsStub bool
+}
+
+// SameValue reports whether two entries have the same kind and bytes, also if only a stub is left.
+func (c Content) SameValue(other Content) bool {
+	return c.Kind == other.Kind && c.valueHash() == other.valueHash()
+}
+
+func (c Content) valueHash() [sha256.Size]byte {
+	if c.IsStub { // a stub ends with that hash
+		return [sha256.Size]byte(c.Raw[len(c.Raw)-sha256.Size:])
+	}
+	return sha256.Sum256(c.Value)
 }
 
 // Read returns the content of a slot that has one. It fails with disk.ErrCorrupt if the bytes do not have their ID.

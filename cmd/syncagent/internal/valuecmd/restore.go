@@ -39,7 +39,8 @@ that were deleted or changed since then come back. Paths that were added since t
 after a question; in a script, pass -y. TIME is an age such as 10m or 2d, a time of today such
 as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second. A path
 whose history is gone stays as it is, and the exit code is 8. A value with a TTL that is being
-renewed, such as a live backend, is not deleted.
+renewed, such as a live backend, is named and not deleted: it expires within an hour, or its last
+put repeated a value that had not expired.
 
 restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
 "syncagent ls --deleted" lists it. Other paths do not change.
@@ -152,7 +153,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	}
 	env.Note("%s%d paths restored, %d deleted%s", unless, r.restored, r.deleted, when)
 	if r.renewed > 0 {
-		env.Note("%d values with a TTL stay, because they are being renewed", r.renewed)
+		env.Note("%d values with a TTL stay, because they are being renewed; syncagent rm removes one", r.renewed)
 	}
 	if r.restored+r.deleted > 0 && !o.dryRun {
 		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)))
@@ -288,6 +289,8 @@ func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
 		return nil
 	case isRenewed(e):
 		r.renewed++
+		r.bar.Clear()
+		r.env.Note("%s stays: it has a TTL, and seems to be renewed", path)
 		return nil
 	case e.GetDeleted():
 		r.deleted++

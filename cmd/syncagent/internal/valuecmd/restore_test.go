@@ -61,7 +61,7 @@ func TestRestoreLeavesARenewedValueWithoutAQuestion(t *testing.T) {
 	_, handler := apiv1connect.NewKVHandler(oneRenewed{})
 	var out strings.Builder
 	code := run(t.Context(), []string{"--socket", clitest.Serve(t, handler), "restore", "/d", "--at", "10m"}, strings.NewReader(""), &out, &out)
-	if code != cli.ExitOK {
+	if code != cli.ExitOK || !strings.Contains(out.String(), "/d/backend stays") {
 		t.Errorf("exit code %d: %s", code, &out)
 	}
 }
