@@ -14,18 +14,25 @@ groups:
           summary: "syncagent on {{ $labels.instance }} does not answer"
           description: "Not scraped for 5 minutes. On the host: systemctl status syncagent, journalctl -u syncagent."
 
-      # Alarms about one host. An alarm of a mirror counts here only if syncagent_mirror_alarm does not report it.
+      # A page for each host if the cause is there, and one for all hosts if they can share a cause.
+      # An alarm of a mirror counts here only if syncagent_mirror_alarm does not report it.
       - alert: SyncagentAlarm
         # Generated: urgent on one host
-        expr: >-
+        expr: |-
           (syncagent_alarm{code=~"old-version|disk-full|disk-hangs|clock-off|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
             or syncagent_alarm{code="not-stored"} > 0 unless on (instance) syncagent_alarm{code="disk-full"})
           unless on (instance, code) syncagent_mirror_alarm
+          # Generated: urgent on many hosts
+          or count by (job, code) (syncagent_alarm{code=~"revocation-lost|certificate-faulty|certificate-names|invalid-data|fork|identity-reused"} > 0)
         for: 2m
         labels: {severity: page}
         annotations: &alarm
-          summary: "{{ $labels.instance }} raises {{ $labels.code }}"
-          description: "syncagent status there says since when and what to do."
+          summary: >-
+            {{ if $labels.instance }}{{ $labels.instance }} raises {{ $labels.code }}
+            {{- else }}{{ $labels.code }} on {{ $value }} host(s){{ end }}
+          description: >-
+            {{ if $labels.instance }}syncagent status there says since when and what to do.
+            {{- else }}syncagent hosts -l names them, and says what to do.{{ end }}
       - alert: SyncagentAlarm
         # Generated: alarms with another alert
         expr: >-
@@ -35,15 +42,6 @@ groups:
         labels: {severity: warning}
         annotations: *alarm
 
-      # Alarms that many hosts raise for one cause.
-      - alert: SyncagentAlarm
-        # Generated: urgent on many hosts
-        expr: count by (job, code) (syncagent_alarm{code=~"revocation-lost|certificate-faulty|certificate-names|invalid-data|fork|identity-reused"} > 0)
-        for: 2m
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.code }} on {{ $value }} host(s)"
-          description: "syncagent hosts -l names them, and says what to do."
       # By a clock that is far ahead, every certificate has expired.
       - alert: SyncagentCertificateExpires
         expr: >-
@@ -65,22 +63,20 @@ groups:
       # Mirrors: a page for each host if the cause is there, and one for all hosts if a value can be the cause.
       - alert: SyncagentMirrorFailing
         # Generated: urgent for one mirror
-        expr: syncagent_mirror_alarm{code=~"mirror-halted|mirror-gone|mirror-stalled|mirror-failing"} > 0
-        for: 2m
-        labels: {severity: page}
-        annotations: &mirror
-          summary: "mirror {{ $labels.mirror }} on {{ $labels.instance }} raises {{ $labels.code }}"
-          description: "syncagent status there shows the error."
-      - alert: SyncagentMirrorFailing
-        # Generated: urgent for many mirrors
-        expr: >-
-          count by (job, mirror, code) (syncagent_mirror_alarm{code=~"mirror-incomplete"} > 0
+        expr: |-
+          syncagent_mirror_alarm{code=~"mirror-halted|mirror-gone|mirror-stalled|mirror-failing"} > 0
+          # Generated: urgent for many mirrors
+          or count by (job, mirror, code) (syncagent_mirror_alarm{code=~"mirror-incomplete"} > 0
             or on (instance, mirror) syncagent_mirror_alarm{code="trigger-failed"} > 0)
         for: 2m
         labels: {severity: page}
-        annotations:
-          summary: "mirror {{ $labels.mirror }} raises {{ $labels.code }} on {{ $value }} host(s)"
-          description: "syncagent hosts -l names them, and says what to do."
+        annotations: &mirror
+          summary: >-
+            {{ if $labels.instance }}mirror {{ $labels.mirror }} on {{ $labels.instance }} raises {{ $labels.code }}
+            {{- else }}mirror {{ $labels.mirror }} raises {{ $labels.code }} on {{ $value }} host(s){{ end }}
+          description: >-
+            {{ if $labels.instance }}syncagent status there shows the error.
+            {{- else }}syncagent hosts -l names them, and says what to do.{{ end }}
       - alert: SyncagentMirrorFailing
         # Generated: mirrors with another alert
         expr: syncagent_mirror_alarm{code!~"mirror-halted|mirror-gone|mirror-stalled|mirror-failing"} > 0
@@ -150,6 +146,7 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is full within a day"
           description: "Writes stop when store.min_free is reached."
+      # The metric leaves out the commands of mirrors and templates that have rollback or a probe.
       - alert: SyncagentCommandsLoop
         expr: rate(syncagent_trigger_runs_total[5m]) > 0.5
         for: 30m

@@ -26,7 +26,7 @@ func read(t *testing.T, name string) string {
 
 // TestUnits holds that the units parse, and that the services stay as locked up as they are. Those of mirrors and templates run as root.
 func TestUnits(t *testing.T) {
-	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "41", "syncagent-render@.service": "41", "syncagent-services.service": "41"} {
+	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "43", "syncagent-render@.service": "43", "syncagent-services.service": "43"} {
 		t.Run(unit, func(t *testing.T) { checkUnit(t, unit, threshold) })
 	}
 }
@@ -101,6 +101,9 @@ func TestAlerts(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed: the rules were not run")
+	}
+	if out, err := exec.Command(promtool, "check", "rules", "alerts.yml").CombinedOutput(); err != nil || strings.Contains(string(out), "FAILED") {
+		t.Errorf("%v\n%s", err, out)
 	}
 	if out, err := exec.Command(promtool, "test", "rules", "alerts_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -9,7 +9,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 kind=$1 version=${2#v} arch=$3 program=$4 host=$5
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+# An archive of the source has no history, but its files have the time of the commit.
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y go.mod)}
 export SOURCE_DATE_EPOCH
 # Package managers sort what follows ~ before the release itself. A commit sorts by its time, as a hash does not.
 build=git$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)

@@ -176,8 +176,8 @@ type Node struct {
 	removing map[peer.ID]bool // former members that are being sent the reason
 }
 
-// SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
-// libraries keep the first handler that they see.
+// SetLibraryLog sends the log lines of libp2p to h; it does not reach pubsub. It has to be called before the first Node is made:
+// libp2p keeps the first handler that it sees.
 func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
 
 // New makes the node and listens on the addresses of the options. An address that another process listens on is an error, see
