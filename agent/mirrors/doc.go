@@ -1,0 +1,62 @@
+// Package mirrors keeps the files of a host: the mirrors and templates of an agent's configuration, and those that run in processes of
+// their own.
+//
+// New and NewTemplate make a Mirror of its settings, whether they come from the configuration or from flags; build is the one place
+// where a setting takes effect. A Set runs the mirrors of the configuration. All of them read and write through a Source. A Mirror in
+// another process also reports to the agent, see Mirror.Report.
+//
+// So the agent knows all mirrors of its host. It raises their alarms, passes commands on, says how far they are with a value, and decides
+// when a change may go live after it has been tried on other hosts, see package wave.
+//
+// # Words
+//
+//	service  a mirror or template in a process of its own
+//	group    the mirrors and templates of one configuration; a reload makes the next group
+//	state    the record that describes a mirror, wherever it runs. Alarms, --wait and waves read states
+//	change   all that separates a directory's last good files from the store
+//	verdict  the journal's record of how the check, commands and probe of a change have ended
+//	gate     holds the changes of one mirror until the waves let them through
+//	look     one round in which a gate asks other hosts about its change
+//	stopped  said of a change that this host or another one has refused
+//	aside    said of values with a TTL behind a stopped change. They are tried on top of the last good files, through a second gate
+//	held     said of a value that is aside, and that another host has refused
+//	lifted   said of such a hold once the value has passed on that host. The value then waits for a turn like a new one
+//	fill     the first files of a directory. With waves they are what other hosts run, which may differ from the store
+//	steady   the view of the store in which a renewed value keeps its first version, see package staging
+//	earlier  in a file's name: code for the agents and services of earlier releases
+//
+// # One mirror
+//
+// These parts run in the agent and in a service alike.
+//
+//	mirror.go      joins a mirror or template with its commands
+//	settings.go    turns settings into options; self.go replaces {self} in them
+//	source*.go     reads values and writes edits, directly or over HTTP (transport.go)
+//	template_*.go  gives a template one state of the store, and caches its values
+//	state*.go      describes the mirror, and converts that record to a report and back
+//	report.go      sends the reports of a service; start.go reports for one that is still starting
+//
+// # All mirrors of a host
+//
+// These parts belong to the Set, in the agent.
+//
+//	group*.go     runs the mirrors of the configuration; hung.go leaves out those whose mount hangs
+//	services*.go  takes the reports of services, passes commands to them, and remembers those that have ended
+//	pauses.go     remembers how far a paused mirror had come
+//	prepare.go    answers what a mirror must know before it reads, such as whether the store has caught up (catchup.go)
+//	control.go    serves status and the commands of operators
+//	progress.go   answers --wait; hurry.go passes on that somebody waits
+//	alarms.go     derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
+//	kept.go       has the store keep the versions that mirrors run
+//	silence.go    decides when an expired value may leave a template, by contacts.go and left.go
+//	renewed.go    translates between the versions of a renewed value
+//
+// # Waves
+//
+// The files are named waves_*.go, and the gate is in waves.go.
+//
+//	the host that waits    store finds what must wait, question and ask put the question, and network carries it.
+//	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
+//	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait
+//	both                   memory is what must outlast a restart. stops announces a stopped change, and stopping the end of this agent
+package mirrors
