@@ -1,0 +1,41 @@
+# The checks that take too long for every change.
+name: weekly
+
+on:
+  schedule:
+    - cron: "43 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 200
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: all tests
+            run: make test-all
+          - name: guards
+            run: go test ./test -timeout 3h -run TestGuards -v -guards
+          - name: Debian 11
+            run: |
+              sudo apt-get update
+              sudo apt-get install -y debootstrap debian-archive-keyring systemd-container
+              sudo env "PATH=$PATH" make hosts SUITE=bullseye MIRROR=http://archive.debian.org/debian
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      - name: Allow user namespaces, without which the tests of checks are skipped
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: ${{ matrix.run }}
