@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -42,12 +43,22 @@ func (end serviceEnd) message(prefix string) *apiv1.StoppedMirror {
 	return &apiv1.StoppedMirror{Prefix: prefix, Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused}
 }
 
+// maxStoppedUses is how many paths a report names for a stopped template. One that uses more counts for all values.
+const maxStoppedUses = 8
+
 func (s *services) stopped() (all []*apiv1.StoppedMirror) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		if end := one.End; !end.Time.IsZero() {
-			all = append(all, end.message(one.scope()))
+		if one.End.Time.IsZero() {
+			continue
+		}
+		prefixes := one.Uses
+		if len(prefixes) == 0 || len(prefixes) > maxStoppedUses {
+			prefixes = []string{cmp.Or(one.singleValue(), one.scope())}
+		}
+		for _, prefix := range prefixes {
+			all = append(all, one.End.message(prefix))
 		}
 	}
 	return all

@@ -36,6 +36,9 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 		now := one.state
 		now.key = one.memoryName()
 		now.uses = one.Uses
+		if path := one.singleValue(); path != "" {
+			now.uses = []string{path}
+		}
 		now.status = proto.CloneOf(now.status)
 		now.addGate(one.gate)
 		now.status.Name, now.status.Service = one.shownAs, ""

@@ -44,7 +44,7 @@ type state struct {
 
 	// And these for its keeper.
 	guarded bool     // see Mirror.guarded; false: not known
-	uses    []string // the paths and prefixes that its template reads
+	uses    []string // the paths and prefixes that its template reads, or the value of a single file
 }
 
 // changes are the values that the files of a mirror lack.

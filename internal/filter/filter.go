@@ -176,6 +176,20 @@ func Escape(name string) string {
 	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "?", "\\?", "[", "\\[", " ", "[ ]", ",", "[,]").Replace(name)
 }
 
+// OnlyName returns the name in the root if include patterns select just one, as for a single file. Otherwise it returns "".
+func OnlyName(include []string) string {
+	if len(include) != 1 {
+		return ""
+	}
+	name := unescape.Replace(path.Base(include[0]))
+	if include[0] != "/"+Escape(name) {
+		return ""
+	}
+	return name
+}
+
+var unescape = strings.NewReplacer(`\\`, `\`, `\*`, "*", `\?`, "?", `\[`, "[", "[ ]", " ", "[,]", ",")
+
 // covers reports whether the pattern matches the path or a directory above it.
 func covers(pattern, segments []string) bool {
 	if len(pattern) == 0 {

@@ -57,6 +57,7 @@ func (o Responder) report() *apiv1.HostReport {
 	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
 		r.Alarms = append(r.Alarms, forOthers(a, mirrors))
 	}
+	nameSingleValues(r.GetAlarms(), o.Mirrors)
 	return r
 }
 

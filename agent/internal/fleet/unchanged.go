@@ -1,8 +1,10 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -40,6 +42,7 @@ type doubt struct {
 type fileDoubt struct {
 	prefix string
 	after  time.Time
+	vague  bool // the mirror may have none of the paths below the prefix, so it vouches for no removal
 }
 
 func (d doubt) inFiles(p progress.PathVersion) bool {
@@ -50,7 +53,7 @@ func (d doubt) inFiles(p progress.PathVersion) bool {
 
 // stoppedWith reports whether the only doubts about a path are those of mirrors that had this version when they stopped.
 func (d doubt) stoppedWith(p progress.PathVersion) bool {
-	return !d.inFiles(p) && slices.ContainsFunc(d.files, func(f fileDoubt) bool { return record.Covers(f.prefix, p.Path) })
+	return !d.inFiles(p) && slices.ContainsFunc(d.files, func(f fileDoubt) bool { return !f.vague && record.Covers(f.prefix, p.Path) })
 }
 
 // inMirrors reports whether the answer of the host's mirrors about a version counts.
@@ -102,6 +105,8 @@ func mirrorsBehind(mirrors []*apiv1.Mirror, mayRead func(prefix string) bool) (f
 // StoppedMirrors is Mirrors that know how far their services and paused mirrors had come when they stopped.
 type StoppedMirrors interface {
 	Stopped() []*apiv1.StoppedMirror
+	// SingleValues returns the paths of the mirrors that have one value, by their names.
+	SingleValues() map[string]string
 }
 
 // stoppedOf returns stopped_mirrors of a HostReport.
@@ -111,12 +116,31 @@ func stoppedOf(mirrors Mirrors, mayRead func(prefix string) bool) []*apiv1.Stopp
 		return nil
 	}
 	all := known.Stopped()
+	singles := slices.Collect(maps.Values(known.SingleValues()))
 	for _, m := range all {
-		if !mayRead(m.GetPrefix()) {
+		switch {
+		case mayRead(m.GetPrefix()):
+		case slices.Contains(singles, m.GetPrefix()): // unlike a directory, it has nothing that the asker may read
+			m.Prefix = ""
+		default:
 			m.Prefix = "/"
 		}
 	}
 	return all
+}
+
+// nameSingleValues gives the alarms of stopped single files the path of their value, in place of the prefix above it.
+func nameSingleValues(alarms []*apiv1.Alarm, mirrors Mirrors) {
+	known, ok := mirrors.(StoppedMirrors)
+	if !ok {
+		return
+	}
+	values := known.SingleValues()
+	for _, a := range alarms {
+		if a.GetCode() == alarmcode.MirrorGone || a.GetCode() == alarmcode.MirrorStalled {
+			a.Prefix = cmp.Or(values[a.GetSubject()], a.GetPrefix())
+		}
+	}
 }
 
 // fileDoubts returns what the mirrors of a host may not have brought to a stage.
@@ -132,7 +156,7 @@ func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
 		all = append(all, fileDoubt{prefix: prefixOrRoot(prefix)})
 	}
 	for _, m := range r.GetStoppedMirrors() {
-		d := fileDoubt{prefix: prefixOrRoot(m.GetPrefix())}
+		d := fileDoubt{prefix: prefixOrRoot(m.GetPrefix()), vague: m.GetPrefix() == ""}
 		wasBehind := m.GetFilesBehind() || m.GetRefused() && stage == progress.StageTriggered
 		if !wasBehind {
 			d.after = m.GetSince().AsTime()
@@ -148,7 +172,11 @@ func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
 				all = append(all, fileDoubt{prefix: prefix})
 			}
 		case alarmcode.MirrorGone, alarmcode.MirrorStalled: // it keeps the files that it had
-			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix()), after: a.GetSince().AsTime()})
+			vague := a.GetPrefix() == ""
+			if a.GetCode() == alarmcode.MirrorGone { // the list of stopped mirrors is more exact
+				vague = len(r.GetStoppedMirrors()) > 0
+			}
+			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix()), after: a.GetSince().AsTime(), vague: vague})
 		case alarmcode.MirrorIncomplete, alarmcode.MirrorHeld, alarmcode.MirrorHalted, alarmcode.MirrorFailing, alarmcode.TriggerFailed:
 			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix())})
 		}

@@ -64,7 +64,7 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		"deleted file gone":   {report: &apiv1.HostReport{}, deleted: true, has: mirrored, want: mirrored, asks: true},
 		"delete only stored":  {report: &apiv1.HostReport{}, deleted: true},
 		"delete and silent":   {deleted: true, want: mirrored},
-		"delete and stopped":  {report: stopped(&apiv1.StoppedMirror{}), deleted: true, has: stored, want: mirrored},
+		"delete and stopped":  {report: stopped(&apiv1.StoppedMirror{Prefix: "/"}), deleted: true, has: stored, want: mirrored},
 		"lacks it":            {report: &apiv1.HostReport{MissingEntries: 1}, asks: true, fails: true},
 		"lacks another":       {report: &apiv1.HostReport{MissingEntries: 1}, has: stored, want: triggered, asks: true},
 		"lacks blocks":        {report: &apiv1.HostReport{Blocks: -1}, asks: true, fails: true},
