@@ -169,7 +169,7 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	case c.GetConfirm():
 		change := append(one.Waiting(), one.Refused()...)
 		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
-		r.Changes = int64(len(change))
+		r.Changes = int64(len(change) + one.UndoEdits())
 		if one.template != nil && one.template.Accept() {
 			r.Removals = 1
 		} else {

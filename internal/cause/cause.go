@@ -10,6 +10,7 @@ const (
 	Removals = "removals" // too many files would go at once
 	Retained = "retained" // the store no longer shows values that nobody deleted
 	Stopped  = "stopped"  // another host has stopped the change
+	Edited   = "edited"   // the check refuses to undo a local edit
 )
 
 // Of a mirror that is incomplete.

@@ -10,6 +10,7 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
+	"syncagent/sync/trigger"
 )
 
 // applier carries out the plan of a step: it stages the files, has them checked, puts them in place and has them tried.
@@ -21,6 +22,7 @@ type applier struct {
 	generations *generations
 	stepper     *step.Stepper
 	checker     *checker
+	edits       *editGuard
 	loader      *loader
 	restorer    *restorer
 	rollback    *rollback
@@ -33,6 +35,10 @@ func (a *applier) onTrial() bool { return a.checker.mayTakeBack() && !a.stepper.
 
 // applyStep carries out the plan of one step, and records how it has ended.
 func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
+	p, err := a.edits.withoutKept(ctx, p, a.dryRun)
+	if err != nil {
+		return err
+	}
 	if len(p.Changes()) > 0 && a.waves() { // without waves the change has just come, and follow has said so
 		a.o.Triggers.Changing(ctx)
 	}
@@ -52,7 +58,7 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	if a.o.allOrNothing() {
 		apply = a.applyAllOrNothing
 	}
-	err := a.endStep(apply(ctx, p))
+	err = a.endStep(apply(ctx, p))
 	a.keeper.conclude(err == nil)
 	a.loader.stepEnded()
 	if err != nil {
@@ -116,7 +122,7 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if len(visiblePaths(p, files)) == 0 {
 		return a.placer.replace(p, files) // nothing that anybody could see changes
 	}
-	if err := a.completeNext(p, files); err != nil {
+	if err := a.completeNext(p, files, a.checker.staged()); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
 	if err := a.checker.checkStaged(ctx, p, files); err != nil || a.stepper.Refused() {
@@ -134,6 +140,26 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 		return a.applyAllOrNothing(ctx, rest)
 	}
 	return a.goLive(ctx, p, files)
+}
+
+// dryRun implements the type of that name. It reports no errors, because the step itself meets them again.
+func (a *applier) dryRun(ctx context.Context, items []plan.Item) (r trigger.Result, seen bool) {
+	var p plan.Plan
+	p.SetChanges(items)
+	if a.o.swaps() && a.generations.links(func(string) bool { return false }) != nil {
+		return r, false
+	}
+	defer a.placer.clearNext()
+	writes, err := a.placer.writable(p)
+	if err != nil {
+		return r, false
+	}
+	outdated := a.todo.outdatedWrites()
+	files, err := a.placer.stageAll(ctx, writes, false)
+	if err != nil || a.todo.outdatedWrites() > outdated || a.completeNext(p, files, true) != nil {
+		return r, false
+	}
+	return a.checker.ask(ctx, p, files)
 }
 
 // goLive makes a staged change visible, and has it tried.
@@ -192,8 +218,8 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 	return a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...))
 }
 
-// completeNext links the unchanged files into the staging directory.
-func (a *applier) completeNext(p plan.Plan, files []staged) error {
+// completeNext links the unchanged files into the staging directory, if a swap or a check needs them.
+func (a *applier) completeNext(p plan.Plan, files []staged, checked bool) error {
 	from, stay := "", layout.Set{}
 	switch {
 	case a.o.swaps():
@@ -203,7 +229,7 @@ func (a *applier) completeNext(p plan.Plan, files []staged) error {
 		if err != nil {
 			return err
 		}
-	case !a.checker.staged():
+	case !checked:
 		return nil // nobody looks
 	default:
 		a.j.EachFile(func(path string) { stay[path] = true })

@@ -21,6 +21,8 @@ type board struct {
 	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
 	held      layout.Set           // paths whose removal is held at present; replaced, never changed
 	confirmed layout.Set           // paths whose removal somebody agreed to
+	edits     layout.Set           // local edits that stay; replaced, never changed
+	undos     layout.Set           // those of them whose undo somebody agreed to
 }
 
 func newBoard(o *Options) *board {
@@ -101,4 +103,32 @@ func (b *board) endConfirmations(confirmed layout.Set, isPending func(path strin
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.confirmed, func(path string, _ bool) bool { return confirmed[path] && !isPending(path) })
+}
+
+// postEdits names the local edits that stay after a pass. An agreement to undo one ends with it.
+func (b *board) postEdits(edits layout.Set) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.edits = edits
+	maps.DeleteFunc(b.undos, func(path string, _ bool) bool { return !edits[path] })
+}
+
+func (b *board) keptEdits() layout.Set {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.edits
+}
+
+// confirmUndos agrees to undo the edits that stay, and returns their number.
+func (b *board) confirmUndos() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.undos = maps.Clone(b.edits)
+	return len(b.undos)
+}
+
+func (b *board) mayUndo(path string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.undos[path]
 }

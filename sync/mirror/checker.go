@@ -58,6 +58,18 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 	return c.judge(ctx, r, blind)
 }
 
+// ask runs the check on staged files, and records nothing. It returns false if they cannot be shown to it.
+func (c *checker) ask(ctx context.Context, p plan.Plan, files []staged) (r trigger.Result, seen bool) {
+	view, err := c.view(p, files)
+	if err != nil {
+		return r, false
+	}
+	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))
+	job.NeverBlind = true
+	r, blind := job.Staged(ctx, view)
+	return r, blind == ""
+}
+
 // checkPlaced checks a change whose files are in place. If that fails, the step is refused.
 func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
 	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))

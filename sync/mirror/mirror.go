@@ -38,7 +38,8 @@
 //	            changed on this host (Drift)                                 of the path
 //	held        removals wait because they are too many, would leave no      Confirm, or the paths being shown again
 //	            file, or nobody deleted the paths; or a change waits
-//	            because it failed on another host
+//	            because it failed on another host; or the check refuses      UndoEdits, or another version of the path
+//	            to undo a local edit
 //	failing     the source, the journal or the whole disk cannot be used     a retry after at most 30 s
 //	halted      the directory is not the one that the mirror wrote to        the directory coming back, or Reset
 //
@@ -91,6 +92,7 @@
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
 //	checker      has the check judge a change                            checker.go
+//	editGuard    decides which local edits stay                          edits*.go
 //	keeper       saves the files of others before they are replaced      replaced.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go
 //	generations  swaps directories                                       swap*.go
@@ -242,6 +244,15 @@ func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.
 // number, 0 if none are held.
 func (m *Mirror) Confirm() int {
 	n := m.board.confirm()
+	if n > 0 {
+		pause.Wake(m.wake)
+	}
+	return n
+}
+
+// UndoEdits agrees to undo the local edits that stay at this moment because of the check; Run does so soon. It returns their number.
+func (m *Mirror) UndoEdits() int {
+	n := m.board.confirmUndos()
 	if n > 0 {
 		pause.Wake(m.wake)
 	}

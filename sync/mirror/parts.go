@@ -80,6 +80,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
+	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings}
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
@@ -96,6 +97,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.applier = &applier{
 		site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps, stepper: s.stepper, checker: checks,
 		loader: s.loader, restorer: s.restorer, rollback: s.rollback, settings: settings, changing: s.arrivals.changing,
+		edits: s.edits,
 	}
 	target.apply = s.applier.applyStep
 	return s

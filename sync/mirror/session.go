@@ -49,6 +49,7 @@ type session struct {
 	stepper     *step.Stepper
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
+	edits       *editGuard
 	keeper      *keeper
 	placer      *placer
 	loader      *loader
@@ -104,6 +105,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	}
 	if err == nil {
 		s.keeper.findReplaced()
+		s.edits.load()
 		s.markAll() // what was finished may not be wanted any more
 		err = s.sweep()
 	}
@@ -207,6 +209,8 @@ func (s *session) pass(ctx context.Context) (err error) {
 	})
 	s.before = max(s.series.filesBefore(), s.j.FileCount())
 	s.stepper.BeginPass(confirmed)
+	s.edits.beginPass()
+	s.generations.adoptEdits()
 	for more := true; more; {
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {
@@ -224,6 +228,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 			s.stepper.SourceMoved()
 		}
 	}
+	s.edits.endPass()
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}

@@ -56,7 +56,20 @@ func (s *session) reasons() map[string]string {
 			reasons[p] = cmp.Or(reasons[p], owedFails(s.loader.lastFailure()))
 		}
 	}
+	for p := range s.board.keptEdits() {
+		reasons[p] = cmp.Or(reasons[p], whyEditStays)
+	}
 	return reasons
+}
+
+// onlyEditsStay reports whether there are reasons, and all of them are edits that wait for a confirmation.
+func onlyEditsStay(reasons map[string]string) bool {
+	for _, why := range reasons {
+		if why != whyEditStays {
+			return false
+		}
+	}
+	return len(reasons) > 0
 }
 
 // fileReasons returns why paths do not have the wanted file. A run that is owed is not among them: it fails with the files that are
@@ -101,12 +114,16 @@ const HeldBack = step.HeldBack
 // WaitsForTurn begins the note about a change that waits for other hosts, and that none has stopped.
 const WaitsForTurn = "a change waits for its turn: "
 
-// pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
+// pathFaults returns the reasons for Progress. It leaves out the local edits that Options.Drift allows.
 func (s *session) pathFaults() map[string]pathFault {
 	found := s.todo.found()
 	now := s.stepper.Standing()
 	reasons := s.fileReasons()
 	faults := make(map[string]pathFault, len(reasons)+len(found.held))
+	for p := range s.board.keptEdits() {
+		b, _ := s.j.Base(p)
+		faults[p] = pathFault{reason: whyEditStays, version: b.Version}
+	}
 	for p, why := range reasons {
 		if _, drifted := found.drifted[p]; !drifted {
 			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
@@ -140,7 +157,8 @@ func (s *session) report() {
 	if verdict != nil {
 		state, why = StateIncomplete, verdict.Error()
 	}
-	if len(found.held)+len(found.retained) > 0 {
+	reasons := s.reasons()
+	if len(found.held)+len(found.retained) > 0 || onlyEditsStay(reasons) {
 		state = StateHeld
 	}
 	waiting, turn := len(now.Pending.Waiting()), now.Pending.Decision
@@ -157,9 +175,8 @@ func (s *session) report() {
 	if now.Pinned && verdict == nil { // it has not compared its files with the source yet
 		state = StateStarting
 	}
-	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
-	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
+	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", reasons)
 	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
 	if onlyWaits && !s.stepper.IsStopped() {
 		mainCause = cmp.Or(mainCause, cause.Turn)
@@ -179,7 +196,7 @@ func (s *session) report() {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped = mainCause, stopped
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(found.failing), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.o.Log.Warn("mirror", "dir", s.o.Dir, "note", n)
@@ -198,8 +215,8 @@ func (s *session) report() {
 	})
 }
 
-// mainCause returns why the mirror is held, or else why it is incomplete with so many paths.
-func (s *session) mainCause(stopped bool, incomplete int) string {
+// mainCause returns why the mirror is held, or else why it is incomplete.
+func (s *session) mainCause(stopped bool, reasons map[string]string) string {
 	found := s.todo.found()
 	switch {
 	case len(found.held) > 0:
@@ -208,11 +225,13 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 		return cause.Retained
 	case stopped:
 		return cause.Stopped
-	case incomplete == 0:
+	case len(reasons) == 0:
 		return ""
+	case onlyEditsStay(reasons):
+		return cause.Edited
 	case s.stepper.Standing().Pending.Refused, s.loader.lastFailure() != "":
 		return cause.Refused
-	case len(found.drifted) == incomplete:
+	case len(found.drifted) == len(reasons):
 		return cause.Drifted
 	}
 	return cause.Unwritable
@@ -350,6 +369,10 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
+	if p.Fault == whyEditStays && p.FaultOf == p.Version { // that is no verdict on the version, which must not stop on other hosts
+		p.Missing = true
+		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
+	}
 	if p.Version.IsZero() {
 		p = m.withUnmanaged(j, rel, p)
 	}

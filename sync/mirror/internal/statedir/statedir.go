@@ -1,6 +1,7 @@
 // Package statedir has the entries of a state directory. Several mirrors may share one. The names of a mirror's entries begin alike:
 //
 //	NAME.journal             see package journal
+//	NAME.edits               local edits that stay
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
 //	NAME.syncagent-data-ID   an old generation
 //	NAME.syncagent-prev      the files before a change that may be rolled back

@@ -65,7 +65,11 @@ func (t *Tree) LinkStaged(from string, paths []string, files *Tree, replaces boo
 		if err := t.MakeStagingDirs(layout.Parent(path), files, replaces); err != nil {
 			return err
 		}
-		if err := t.Link(from+path, layout.NextDir+"/"+path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := t.Link(from+path, layout.NextDir+"/"+path)
+		if errors.Is(err, fs.ErrPermission) && !replaces { // the edit of another user may not get a second name
+			err = t.Save(from+path, t, layout.NextDir+"/"+path)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
