@@ -35,11 +35,11 @@ func Lint(f *File) []Warning {
 }
 
 func (p *Policy) lintMembers() []Warning {
-	if p.InvitesPermanently() || len(p.members) == 0 && len(p.file.Invitations()) > 0 { // the text does not name the hosts that count
-		return nil
-	}
-	if len(p.members) == 0 {
+	if len(p.members) == 0 && !slices.ContainsFunc(p.file.Invitations(), p.makesMembers) {
 		return []Warning{{0, "no identity is a member: nobody replicates", "add a rule like `@hosts peer`"}}
+	}
+	if p.InvitesPermanently() || len(p.members) == 0 { // the text does not name the hosts that count
+		return nil
 	}
 	readers := 0
 	for _, k := range p.members {
@@ -54,6 +54,11 @@ func (p *Policy) lintMembers() []Warning {
 		0, fmt.Sprintf("%d of %d members may read /", readers, len(p.members)),
 		"at least two hosts should hold everything, or what only one held is lost with it",
 	}}
+}
+
+// makesMembers reports whether a peer rule covers the hosts of an invitation.
+func (p *Policy) makesMembers(i Invitation) bool {
+	return slices.ContainsFunc(p.file.Rules, func(r Rule) bool { return r.Op == Peer && (r.Subject == i.Group || r.Subject == "*") })
 }
 
 // hasRule reports whether any rule is about the identity.

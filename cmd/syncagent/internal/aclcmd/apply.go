@@ -28,7 +28,8 @@ func Apply(env *cli.Env) *cobra.Command {
 		Short: "Sign a policy file and put it in force",
 		Long: `Check a policy file, sign it with the admin key, and put it in force on this agent, which
 passes it on to the others. Network and serial are filled in. The command waits up to two seconds
-for the members that it reaches, and names those that lack the policy.
+for the members that it reaches, and names those that lack the policy. It prints the warnings of
+` + "`syncagent acl check`" + ` that the policy in force does not have; they do not stop it.
 
 The command fails with exit code 6 if it would undo a newer change: the file is an edited copy of
 a policy that has since been replaced, or its serial is not higher than the current one. It also
@@ -62,8 +63,46 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		if o.merge {
 			p.merge = mergeAll
 		}
-		return p.prepare(ctx, env, args[0], text)
+		completed, err := p.prepare(ctx, env, args[0], text)
+		if err != nil {
+			return nil, err
+		}
+		next, err := acl.Parse(completed)
+		if err != nil {
+			return nil, err
+		}
+		for _, w := range newWarnings(p.file(), p.origin, next) {
+			env.Warn("%s: %s", args[0], w) // not through p.warnings, which would ask a question
+		}
+		return completed, nil
 	})
+}
+
+// newWarnings returns the warnings of `acl check` that the next text has, and the text in force has not. That one may be nil.
+// The line numbers are those of the text as it was written: the command may have added lines, which also cure some warnings.
+func newWarnings(now, written, next *acl.File) (warnings []acl.Warning) {
+	known := map[string]int{}
+	if now != nil {
+		for _, w := range acl.Lint(now) {
+			known[w.Msg]++
+		}
+	}
+	lines := map[string][]int{}
+	for _, w := range acl.Lint(written) {
+		lines[w.Msg] = append(lines[w.Msg], w.Line)
+	}
+	for _, w := range acl.Lint(next) {
+		w.Line = 0
+		if left := lines[w.Msg]; len(left) > 0 {
+			w.Line = left[0]
+			lines[w.Msg] = left[1:]
+		}
+		known[w.Msg]--
+		if known[w.Msg] < 0 {
+			warnings = append(warnings, w)
+		}
+	}
+	return warnings
 }
 
 // prepare checks a text that somebody wrote, and adds the lines that it leaves out.

@@ -134,5 +134,5 @@ func checkOwnInvitation(ctx context.Context, env *cli.Env, now *cli.Policy, key 
 	}
 	return api.Errorf(api.CodePrecondition, "this host came by %s: revoking that would remove it with all others that did, and void what they wrote", i.Name).
 		WithHint("to admit no more hosts: syncagent acl retire %s\n"+
-			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/fleet.md", shell.Quote(i.Name))
+			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/joining.md", shell.Quote(i.Name))
 }

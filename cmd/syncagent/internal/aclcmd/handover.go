@@ -31,6 +31,7 @@ func Handover(env *cli.Env) *cobra.Command {
 		Short: "Hand the network to new admin keys",
 		Long: `Replace all admin keys by the KEYs. Hosts follow without a restart, also those that are away now
 or join by an older token or invitation. Policies of the replaced keys no longer count.
+Open invitations stay valid, so the command names them: replace those that a former admin has.
 
 A KEY is a key file from ` + "`syncagent id new`" + `, or its peer ID; name a present key again to keep it.
 More than half of the present keys must sign, and one of the new ones. Repeat --admin-key, or
@@ -72,6 +73,7 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 		env.Note("nothing to change")
 		return awaitFollowers(ctx, env, network)
 	}
+	removesKey := slices.ContainsFunc(network.Admins.Keys(), func(key record.PublicKey) bool { return !slices.Contains(to, key) })
 	admin, err := network.Successor(to, signers)
 	if err != nil {
 		return err
@@ -92,6 +94,9 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	env.Note("make a new backup: earlier ones know only the earlier keys")
 	if len(services.InUse(ctx, env)) > 0 {
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
+	}
+	if removesKey {
+		warnOfOpenInvitations(ctx, env)
 	}
 	return awaitFollowers(ctx, env, admin.Network)
 }
