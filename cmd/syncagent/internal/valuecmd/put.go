@@ -43,7 +43,9 @@ two for secrets: other users of the host can see the arguments of a process. An 
 input is an error; only the argument '' stores an empty value. The maximum size is limits.value
 of the agent, 64 MiB by default.
 
-If the path has no mode and other users cannot read FILE, the path gets the mode of FILE.
+If the path has no mode and other users cannot read FILE, the path gets the mode of FILE, until
+a put with --mode default. Otherwise the mode of FILE is ignored, so a script needs --mode 0755.
+Owner and group are never stored: they are settings of the mirror.
 
 --if-version and --if-absent check the current state on this agent. They keep programs on the
 same host from overwriting each other. If two hosts write at the same time, both can succeed,
@@ -135,7 +137,10 @@ func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.Fi
 		return // the path has one already, which somebody chose
 	}
 	r.Mode = new(uint32(file))
-	env.Note("the path gets the mode %04o of the file; --mode sets another", file)
+	env.Note("the path gets the mode %04o of the file, and keeps it in later puts; --mode sets another, and --mode default removes it", file)
+	if file&0o040 != 0 {
+		env.Note("the group of the file is not stored: on a host that lacks the file, the mirror needs the setting `group`")
+	}
 }
 
 // checkPrefix asks a user who names a prefix for a file, as one does with cp. No mirror can write a file there.
