@@ -310,3 +310,41 @@ func readUntil(b *testing.B, a *node, done <-chan struct{}) (took []time.Duratio
 		}
 	}
 }
+
+func TestVoidedListsOnlyVersionsThatCount(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 3)
+	names := []string{"a", "b"}
+	a, b := n.start("a", nil), n.start("b", nil)
+	a.apply(n.policy(names, "* peer", "a /conf rw", "b / rw"))
+	meet(a, b)
+	a.put("/conf/own", "1")
+	want := map[record.Version]bool{} // whether it is superseded
+	for _, path := range []string{"/conf/x", "/hidden/x"} {
+		want[b.put(path, "1")] = true
+		want[b.put(path, "2")] = false
+	}
+	b.put("/forbidden", "1")
+	b.clock.setOffset(time.Hour)
+	b.put("/conf/x", "not due")
+	a.pull(b)
+	a.apply(n.policy(names, "* peer", "* /conf rw", "b /hidden rw"))
+
+	next, err := acl.ParseSigned(n.policy(names, "* peer", "a /conf rw"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	snap, err := a.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+	got := map[record.Version]bool{}
+	err = snap.Voided(t.Context(), acl.CompileFile(n.id, next.File), func(v record.Version, superseded bool) error {
+		got[v] = superseded
+		return nil
+	})
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}

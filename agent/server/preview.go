@@ -69,6 +69,11 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 			return err
 		}
 	}
+	if r.Msg.GetVoided() {
+		if err := v.sendVoided(ctx); err != nil {
+			return err
+		}
+	}
 	if err := v.sendKept(ctx); err != nil {
 		return err
 	}
@@ -157,6 +162,24 @@ func (v *preview) sendRights() error {
 		}
 	}
 	return nil
+}
+
+// voidedLister is a part of crdtstore.Snapshot that kv.Snapshot, which is released, cannot gain.
+type voidedLister interface {
+	Voided(ctx context.Context, next *acl.Policy, fn func(v record.Version, superseded bool) error) error
+}
+
+var _ voidedLister = (*crdtstore.Snapshot)(nil)
+
+func (v *preview) sendVoided(ctx context.Context) error {
+	snap, ok := v.snap.(voidedLister)
+	if !ok {
+		return kv.BadRequest("voided: the store of this agent cannot list these versions")
+	}
+	return snap.Voided(ctx, v.next, func(version record.Version, superseded bool) error {
+		v.out.message.Voided = append(v.out.message.Voided, &apiv1.VoidedVersion{Version: version.String(), Superseded: superseded})
+		return v.out.added(0)
+	})
 }
 
 func (v *preview) sendKept(ctx context.Context) error {

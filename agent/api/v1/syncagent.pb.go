@@ -658,7 +658,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -6606,7 +6606,9 @@ type PreviewRequest struct {
 	// Revision 1: ask the remaining readers whether they have the values of hosts that would leave. That can take some seconds.
 	AskReaders bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
 	// Revision 1: peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
-	Admins        []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
+	Admins []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
+	// List the versions that would become void. Agents before 0.4.0 refuse it.
+	Voided        bool `protobuf:"varint,5,opt,name=voided,proto3" json:"voided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6669,6 +6671,13 @@ func (x *PreviewRequest) GetAdmins() []string {
 	return nil
 }
 
+func (x *PreviewRequest) GetVoided() bool {
+	if x != nil {
+		return x.Voided
+	}
+	return false
+}
+
 type PreviewResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*PathChange          `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -6684,7 +6693,8 @@ type PreviewResponse struct {
 	// Peer IDs of hosts whose only invitations the text revokes: at most 1,000, those heard of last.
 	Expelled []string `protobuf:"bytes,8,rep,name=expelled,proto3" json:"expelled,omitempty"`
 	// Names of retired keys that could read again.
-	ReturningReaders []string `protobuf:"bytes,9,rep,name=returning_readers,json=returningReaders,proto3" json:"returning_readers,omitempty"`
+	ReturningReaders []string         `protobuf:"bytes,9,rep,name=returning_readers,json=returningReaders,proto3" json:"returning_readers,omitempty"`
+	Voided           []*VoidedVersion `protobuf:"bytes,10,rep,name=voided,proto3" json:"voided,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -6782,6 +6792,67 @@ func (x *PreviewResponse) GetReturningReaders() []string {
 	return nil
 }
 
+func (x *PreviewResponse) GetVoided() []*VoidedVersion {
+	if x != nil {
+		return x.Voided
+	}
+	return nil
+}
+
+// VoidedVersion is a value or delete that is due and allowed now, and that the text would not allow. This agent need not be able to read it.
+type VoidedVersion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// A later version wins its path, and this agent does not show this one.
+	Superseded    bool `protobuf:"varint,2,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VoidedVersion) Reset() {
+	*x = VoidedVersion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VoidedVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VoidedVersion) ProtoMessage() {}
+
+func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
+func (*VoidedVersion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *VoidedVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *VoidedVersion) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
+}
+
 // RightChange is what a subject would gain or lose at a prefix and below. Operations are bits: 1 read, 2 write, 4 peer.
 type RightChange struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -6798,7 +6869,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6810,7 +6881,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6823,7 +6894,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -6873,7 +6944,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +6956,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +6969,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -6927,7 +6998,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6939,7 +7010,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6952,7 +7023,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -6985,7 +7056,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7068,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7081,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -7054,7 +7125,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7137,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7150,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -7125,7 +7196,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7208,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7221,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PathChange) GetPath() string {
@@ -7214,7 +7285,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7297,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7310,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -7265,7 +7336,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7277,7 +7348,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7290,7 +7361,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -7312,7 +7383,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7395,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7408,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -7368,7 +7439,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7380,7 +7451,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7393,7 +7464,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -7428,7 +7499,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7511,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7524,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -7493,7 +7564,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7505,7 +7576,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7518,7 +7589,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -7598,7 +7669,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7610,7 +7681,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7623,7 +7694,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -7678,7 +7749,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7690,7 +7761,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7703,7 +7774,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -7751,7 +7822,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7763,7 +7834,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7776,7 +7847,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -7811,7 +7882,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7823,7 +7894,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7836,7 +7907,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -7865,7 +7936,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7877,7 +7948,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7890,7 +7961,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -7919,7 +7990,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7931,7 +8002,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7944,7 +8015,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -7970,7 +8041,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7982,7 +8053,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7995,7 +8066,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -8033,7 +8104,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8045,7 +8116,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8058,7 +8129,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Host) GetName() string {
@@ -8188,7 +8259,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8200,7 +8271,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8213,7 +8284,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -8373,7 +8444,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8385,7 +8456,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8398,7 +8469,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -8459,7 +8530,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8542,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8555,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -8592,7 +8663,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8604,7 +8675,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8617,7 +8688,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -8728,7 +8799,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8740,7 +8811,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8753,7 +8824,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -8861,7 +8932,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8873,7 +8944,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8886,7 +8957,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -9075,7 +9146,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9158,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9171,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -9199,7 +9270,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9211,7 +9282,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9224,7 +9295,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -9255,7 +9326,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9267,7 +9338,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9280,7 +9351,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -9314,7 +9385,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9326,7 +9397,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9339,7 +9410,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -9395,7 +9466,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9407,7 +9478,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9420,7 +9491,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -9475,7 +9546,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9487,7 +9558,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9500,7 +9571,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -9564,7 +9635,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9576,7 +9647,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9589,7 +9660,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -9677,7 +9748,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9689,7 +9760,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9702,7 +9773,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -9750,7 +9821,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9762,7 +9833,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9775,7 +9846,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -9842,7 +9913,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9854,7 +9925,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9867,7 +9938,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -9933,7 +10004,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9945,7 +10016,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9958,7 +10029,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -10074,7 +10145,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10086,7 +10157,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10099,7 +10170,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 type WaitingResponse struct {
@@ -10112,7 +10183,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10124,7 +10195,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10137,7 +10208,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10162,7 +10233,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10174,7 +10245,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10187,7 +10258,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -10228,7 +10299,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10240,7 +10311,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10304,7 +10375,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10316,7 +10387,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10950,13 +11021,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arevokes\x18\x06 \x01(\x03R\arevokes\x120\n" +
 	"\x05taken\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x1c\n" +
 	"\tuntrusted\x18\b \x01(\bR\tuntrusted\x12\x1a\n" +
-	"\bunmerged\x18\t \x01(\bR\bunmerged\"u\n" +
+	"\bunmerged\x18\t \x01(\bR\bunmerged\"\x8d\x01\n" +
 	"\x0ePreviewRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x16\n" +
 	"\x06rights\x18\x02 \x01(\bR\x06rights\x12\x1f\n" +
 	"\vask_readers\x18\x03 \x01(\bR\n" +
 	"askReaders\x12\x16\n" +
-	"\x06admins\x18\x04 \x03(\tR\x06admins\"\xc0\x03\n" +
+	"\x06admins\x18\x04 \x03(\tR\x06admins\x12\x16\n" +
+	"\x06voided\x18\x05 \x01(\bR\x06voided\"\xf5\x03\n" +
 	"\x0fPreviewResponse\x122\n" +
 	"\achanges\x18\x01 \x03(\v2\x18.syncagent.v1.PathChangeR\achanges\x12+\n" +
 	"\x04live\x18\x02 \x03(\v2\x17.syncagent.v1.LivePathsR\x04live\x121\n" +
@@ -10967,7 +11039,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06unread\x18\x06 \x01(\v2\x16.syncagent.v1.StrandedR\x06unread\x128\n" +
 	"\vundelivered\x18\a \x01(\v2\x16.syncagent.v1.StrandedR\vundelivered\x12\x1a\n" +
 	"\bexpelled\x18\b \x03(\tR\bexpelled\x12+\n" +
-	"\x11returning_readers\x18\t \x03(\tR\x10returningReaders\"{\n" +
+	"\x11returning_readers\x18\t \x03(\tR\x10returningReaders\x123\n" +
+	"\x06voided\x18\n" +
+	" \x03(\v2\x1b.syncagent.v1.VoidedVersionR\x06voided\"I\n" +
+	"\rVoidedVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\x02 \x01(\bR\n" +
+	"superseded\"{\n" +
 	"\vRightChange\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -11388,7 +11467,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 126)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -11483,78 +11562,79 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*PolicyText)(nil),                 // 90: syncagent.v1.PolicyText
 	(*PreviewRequest)(nil),             // 91: syncagent.v1.PreviewRequest
 	(*PreviewResponse)(nil),            // 92: syncagent.v1.PreviewResponse
-	(*RightChange)(nil),                // 93: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 94: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 95: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 96: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 97: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 98: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 99: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 100: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 101: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 102: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 103: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 104: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 105: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 106: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 107: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 108: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 109: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 110: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 111: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 112: syncagent.v1.Host
-	(*HostReport)(nil),                 // 113: syncagent.v1.HostReport
-	(*StoppedMirror)(nil),              // 114: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 115: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 116: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 117: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 118: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 119: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 120: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 121: syncagent.v1.MirrorPreparation
-	(*ListedValue)(nil),                // 122: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 123: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 124: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 125: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 126: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 127: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 128: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 129: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 130: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 131: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 132: syncagent.v1.WaitingHost
-	nil,                                // 133: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 134: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 135: syncagent.v1.KnownResponse.Answer
-	nil,                                // 136: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 137: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 138: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 139: google.protobuf.MethodOptions
+	(*VoidedVersion)(nil),              // 93: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 94: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 95: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 96: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 97: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 98: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 99: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 100: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 101: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 102: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 103: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 104: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 105: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 106: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 107: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 108: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 109: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 110: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 111: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 112: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 113: syncagent.v1.Host
+	(*HostReport)(nil),                 // 114: syncagent.v1.HostReport
+	(*StoppedMirror)(nil),              // 115: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 116: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 117: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 118: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 119: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 120: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 121: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 122: syncagent.v1.MirrorPreparation
+	(*ListedValue)(nil),                // 123: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 124: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 125: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 126: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 127: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 128: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 129: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 130: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 131: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 132: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 133: syncagent.v1.WaitingHost
+	nil,                                // 134: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 135: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 136: syncagent.v1.KnownResponse.Answer
+	nil,                                // 137: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 138: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 139: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 140: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	137, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	137, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	137, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	138, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	138, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	138, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	138, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	139, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	16,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	20,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	102, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	103, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	133, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	134, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	135, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	138, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	134, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	135, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	136, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	139, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	138, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	139, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	107, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	108, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	12,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	1,   // 25: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
@@ -11570,177 +11650,178 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	137, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	138, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	137, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	138, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	138, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	137, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	139, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	138, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	137, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	98,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	97,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	93,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	94,  // 56: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	95,  // 57: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	96,  // 58: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	96,  // 59: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	97,  // 60: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	12,  // 61: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	12,  // 62: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	137, // 63: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	101, // 64: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	12,  // 65: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	105, // 66: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 67: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 68: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	13,  // 69: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	33,  // 70: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	107, // 71: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	12,  // 72: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	138, // 73: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	112, // 74: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 75: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	113, // 76: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 77: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	137, // 78: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	53,  // 79: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	132, // 80: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	116, // 81: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	114, // 82: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	136, // 83: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	137, // 84: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	123, // 85: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	10,  // 86: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	117, // 87: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	123, // 88: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 89: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 90: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	129, // 91: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	127, // 92: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	123, // 93: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	123, // 94: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	121, // 95: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	123, // 96: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	119, // 97: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	120, // 98: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 99: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 100: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	123, // 101: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	123, // 102: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	122, // 103: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	123, // 104: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	128, // 105: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	126, // 106: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	124, // 107: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	123, // 108: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	122, // 109: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	124, // 110: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	123, // 111: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 112: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 113: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 114: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 115: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 116: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	132, // 117: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	137, // 118: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 119: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	137, // 120: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	137, // 121: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	139, // 122: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 123: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 124: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 125: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 126: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 127: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 128: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 129: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 130: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 131: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 132: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 133: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 134: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 135: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 136: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 137: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 138: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 139: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 140: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 141: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 142: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 143: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 144: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 145: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 146: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 147: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 148: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 149: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 150: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 151: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	118, // 152: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 153: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 154: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 155: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 156: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	130, // 157: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 158: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 159: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 160: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 161: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 162: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 163: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 164: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 165: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 166: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 167: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 168: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 169: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 170: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 171: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 172: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 173: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 174: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 175: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 176: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 177: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 178: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 179: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 180: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 181: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 182: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 183: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 184: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 185: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 186: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 187: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 188: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 189: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 190: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 191: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	125, // 192: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 193: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 194: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 195: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 196: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	131, // 197: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 198: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 199: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 200: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 201: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 202: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 203: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	164, // [164:204] is the sub-list for method output_type
-	124, // [124:164] is the sub-list for method input_type
-	123, // [123:124] is the sub-list for extension type_name
-	122, // [122:123] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	138, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	99,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	98,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	94,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	95,  // 56: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	96,  // 57: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	97,  // 58: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	97,  // 59: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	93,  // 60: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	98,  // 61: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	12,  // 62: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	12,  // 63: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	138, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	102, // 65: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	12,  // 66: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	106, // 67: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 68: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 69: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	13,  // 70: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	33,  // 71: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	108, // 72: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	12,  // 73: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	139, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	113, // 75: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 76: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	114, // 77: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 78: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	138, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	53,  // 80: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	133, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	117, // 82: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	115, // 83: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	137, // 84: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	138, // 85: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	124, // 86: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	10,  // 87: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	118, // 88: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	124, // 89: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 90: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 91: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	130, // 92: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	128, // 93: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	124, // 94: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	124, // 95: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	122, // 96: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	124, // 97: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	120, // 98: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	121, // 99: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 100: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 101: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	124, // 102: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	124, // 103: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	123, // 104: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	124, // 105: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	129, // 106: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	127, // 107: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	125, // 108: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	124, // 109: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	123, // 110: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	125, // 111: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	124, // 112: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 113: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 114: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	103, // 115: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 116: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 117: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	133, // 118: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	138, // 119: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 120: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	138, // 121: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	138, // 122: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	140, // 123: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 124: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 125: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 126: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 127: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 128: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 129: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 130: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 131: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 132: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 133: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 134: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 135: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 136: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	107, // 137: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	109, // 138: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 139: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 140: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 141: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 142: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 143: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 144: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 145: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 146: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 147: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	104, // 148: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 149: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 150: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 151: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 152: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	119, // 153: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 154: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 155: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 156: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	111, // 157: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	131, // 158: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 159: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 160: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 161: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 162: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 163: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	100, // 164: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 165: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 166: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 167: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 168: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 169: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 170: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 171: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 172: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 173: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 174: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 175: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 176: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 177: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	110, // 178: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 179: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 180: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 181: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 182: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 183: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 184: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 185: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 186: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 187: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	105, // 188: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 189: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 190: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 191: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 192: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	126, // 193: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 194: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 195: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 196: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	112, // 197: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	132, // 198: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 199: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 200: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 201: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 202: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 203: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	101, // 204: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	165, // [165:205] is the sub-list for method output_type
+	125, // [125:165] is the sub-list for method input_type
+	124, // [124:125] is the sub-list for extension type_name
+	123, // [123:124] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -11769,7 +11850,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   126,
+			NumMessages:   127,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -54,7 +54,7 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 		return err
 	}
 	var changes []*apiv1.PathChange
-	e, err := settle(ctx, env, p, false, previewOptions{rights: true, askReaders: true, changes: &changes})
+	e, err := settle(ctx, env, p, lossOptions{}, previewOptions{rights: true, askReaders: true, changes: &changes})
 	if err != nil {
 		return err
 	}

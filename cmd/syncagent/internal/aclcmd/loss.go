@@ -28,6 +28,7 @@ type lossOptions struct {
 	wiped           bool     // the hosts that lose rights do not run: readers that are away are no reason to wait
 	gone            []string // peer IDs of the hosts that go, and of which the command has said that they are not connected
 	revokes         string   // the key whose values are void; empty: none
+	keepAll         bool     // the revocation voids no version that counts now
 }
 
 func (f *lossOptions) add(cmd *cobra.Command) {
@@ -38,16 +39,18 @@ func (f *lossOptions) add(cmd *cobra.Command) {
 }
 
 // guardLoss refuses a text that would lose or expose values, or adds lines that keep them. It warns of all else that
-// goes or returns, and asks the user. A revocation only the answer of a user on a terminal can stop.
+// goes or returns, and asks the user. A revocation stops only if the user declines, or if --keep-all cannot keep the versions.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
-		if p.now != nil && (o.keep || len(p.reviewed) > 0) {
+		if p.now != nil && (o.keep || o.keepAll || len(p.reviewed) > 0) {
 			p.warnIfBehind(ctx, env, o.gone)
 		}
-		e, err := settle(ctx, env, p, o.keep, previewOptions{askReaders: o.revokes == ""})
+		e, err := settle(ctx, env, p, o, previewOptions{askReaders: o.revokes == ""})
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case o.keepAll && err != nil:
+			return cannotKeepAll(err)
 		case o.revokes != "":
 			return confirmRevocation(env, p, o, e, err)
 		case err != nil && !o.drop && (o.keep || !o.admits):
@@ -148,11 +151,18 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 	if n := len(p.now.File.Keeps); n > 0 && (previewErr != nil || p.now.Branch == "") {
 		warnings = append(warnings, "cannot tell whether the policy keeps versions of this key: check its "+api.Counted(n, "`keep` line"))
 	}
-	hint := ""
-	if key, err := p.now.All.Find(o.revokes); err == nil && p.now.Live(key) {
-		hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
+	if e.lost.count+e.undeleted.count > 0 || previewErr != nil {
+		warnings = append(warnings, "files change on all hosts at once: waves, checks and probes do not stop a revocation")
 	}
-	return env.WarnAndAsk(o.yes, warnings, hint, "permanently revoke "+o.revokes)
+	var hints []string
+	if !o.keepAll && len(p.reviewed) == 0 {
+		hints = append(hints, "--keep-all locks the key out without changing a file. To keep only some values, list them with --since 3650d, "+
+			"and give the good lines to --keep; that also works for a week after the revocation")
+	}
+	if key, err := p.now.All.Find(o.revokes); err == nil && p.now.Live(key) && !o.keepAll {
+		hints = append(hints, fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes)))
+	}
+	return env.WarnAndAsk(o.yes, warnings, strings.Join(hints, "\n"), "permanently revoke "+o.revokes)
 }
 
 // returningKeys describes the keys that are out by the text in force, and not by the next one.

@@ -22,26 +22,28 @@ type effect struct {
 	unread, undelivered *apiv1.Stranded
 	kept                map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
 	expelled            []acl.KeyLine                 // hosts of invitations that the text revokes
+	voided              voidedVersions
 }
 
 // previewOptions ask for the parts of an effect that take time.
 type previewOptions struct {
 	rights, askReaders bool
+	voided             bool
 	changes            *[]*apiv1.PathChange // set to all paths that would change; may be nil
 }
 
-// askingTimeout bounds a preview that asks other hosts, without --timeout. It may ask about a million values, over a slow line.
+// askingTimeout bounds a preview that asks other hosts or lists versions, without --timeout. That may be a million values, over a slow line.
 const askingTimeout = 10 * time.Minute
 
 // preview asks the agent what the text would change. With an error it returns what is known so far.
 func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*effect, error) {
 	limit := cli.ShortTimeout // a revocation must not wait for it
-	if o.askReaders {
+	if o.askReaders || o.voided {
 		limit = askingTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(env.Timeout, limit))
 	defer cancel()
-	request := &apiv1.PreviewRequest{Text: p.text}
+	request := &apiv1.PreviewRequest{Text: p.text, Voided: o.voided}
 	if p.now != nil && p.now.Branch != "" {
 		request.Rights, request.AskReaders = o.rights, o.askReaders
 	}
@@ -110,6 +112,11 @@ func (e *effect) add(r *apiv1.PreviewResponse) error {
 		}
 		e.kept[acl.Keep{Version: version, Whole: whole}], err = record.ParsePublicKey(k.GetAuthor())
 		if err != nil {
+			return err
+		}
+	}
+	for _, v := range r.GetVoided() {
+		if err := e.voided.add(v); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package aclcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -23,9 +24,13 @@ import (
 // maxKeepFile bounds a list of versions, in bytes: as many as a policy can keep, with long paths beside them.
 const maxKeepFile = 16 << 20
 
+// allVersions is the age for --since that hints and recipes give, because no honest version is older.
+const allVersions = 3650 * 24 * time.Hour
+
 type revokeOptions struct {
 	adminKey        string
 	since, keepFile string
+	keepAll         bool
 	yes, dryRun     bool
 }
 
@@ -34,13 +39,18 @@ func Revoke(env *cli.Env) *cobra.Command {
 	var o revokeOptions
 	cmd := &cobra.Command{
 		Use:   "revoke KEY|NAME",
-		Short: "Revoke a compromised key and void everything it wrote",
+		Short: "Revoke a compromised key, and void or keep what it wrote",
 		Long: `Permanently revoke a compromised key. It loses all rights, its connections are closed, and
 everything it ever wrote becomes void on every agent: paths fall back to what others
 wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
 host wrote. Versions that the policy kept before, as after ` + "`admit --replace`" + `, are voided too.
 Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
 The command refuses to revoke a permanent invitation that this host itself still depends on.
+
+Files then change on all hosts at once, whatever waves, checks and probes they have. --keep-all
+locks the key out without changing a file. It keeps every version that this host knows, including
+deletes, superseded versions and those that it cannot read. Versions that are void already, or dated
+more than ten minutes ahead, stay out. Review the values afterwards: some may be an intruder's.
 
 A revoked host that has an open invitation can join again with a new key. The command then says so,
 and prints the commands that replace the invitation. Run them before you replace any secret.
@@ -50,24 +60,36 @@ in a script it revokes at once. Afterwards it names the members that lack the re
 are other members and none confirms it within five seconds, the exit code is 7: the key is then
 revoked on this host only. Keep the agent running, and repeat the command.
 
-To keep good values, list with --since what the key wrote; this revokes nothing. T is a duration
-such as 7d or a time such as 2026-11-01T00:00:00Z. Save the lines to keep in a file and pass it
-with --keep. Do not rely on the times: anyone with the key can backdate writes.
+To keep only good values, list what the key wrote with --since 3650d; this revokes nothing. Save the
+lines to keep in a file and pass it with --keep. All other versions become void, also those older
+than T, which is a duration or a time such as 2026-11-01T00:00:00Z. Do not rely on the times: anyone
+with the key can backdate writes. Both flags still work for a week after the revocation.
 
 To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` there again, and admit the
 new key. It can keep the old name. The test lines of a revoked host become comments: uncomment
 them then. An invited host needs only the new invitation, and its groups again.
 
-A policy keeps at most 10,000 versions. For more, let a trusted host write the values again.`,
+A policy keeps at most 10,000 versions. Above that, --keep-all leaves out the oldest superseded ones.
+If that is not enough, it changes nothing: let a trusted host write the values again.`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
 	cmd.Flags().StringVar(&o.keepFile, "keep", "", "keep the versions listed in `FILE`, one a line")
+	cmd.Flags().BoolVar(&o.keepAll, "keep-all", false, "keep what the key has written so far, so that no file changes")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only list the hosts and values that would be lost")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	cmd.MarkFlagsMutuallyExclusive("since", "keep")
+	cmd.MarkFlagsMutuallyExclusive("since", "keep-all")
+	cmd.MarkFlagsMutuallyExclusive("keep", "keep-all")
 	return cmd
+}
+
+// revokedKey is what a key was before the command revoked it.
+type revokedKey struct {
+	key                record.PublicKey
+	already            bool // an earlier command has revoked it
+	client, invitation bool // at most one of them; neither is known of a key that is revoked already
 }
 
 func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions) error {
@@ -87,7 +109,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 			return cli.Usagef("%s: %v", o.keepFile, err).WithHint("`syncagent acl revoke KEY --since T` prints a list in this format")
 		}
 	}
-	ofClient := false
+	var target revokedKey
 	var open []string // names of invitations
 	warn := func(p *change, key record.PublicKey) {
 		for _, i := range waysBack(ctx, env, p.now, key) {
@@ -97,7 +119,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 			}
 		}
 	}
-	guard := guardLoss(env, lossOptions{yes: o.yes || o.dryRun, revokes: who})
+	guard := guardLoss(env, lossOptions{yes: o.yes || o.dryRun, revokes: who, keepAll: o.keepAll})
 	err := editPolicy(ctx, env, o.adminKey, guard, func(p *change) ([]byte, error) {
 		p.confirms = true
 		p.dryRun = o.dryRun
@@ -110,6 +132,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 			return nil, cli.Usagef("%s is revoked already", who).WithHint("to keep more of its versions, give its key: %s", revoked)
 		default:
 			warn(p, revoked)
+			target = revokedKey{key: revoked, already: true}
 			return nil, nil
 		}
 		text, key, err := textToEdit(p.now, who)
@@ -125,7 +148,8 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		}
 		warn(p, key)
 		p.reviewed = keeps
-		ofClient = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !isInvitation(p.now, key)
+		target = revokedKey{key: key, already: revokes(p.now.All, key), invitation: isInvitation(p.now, key)}
+		target.client = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !target.invitation
 		return revokeText(ctx, env, p, text, key, keeps)
 	})
 	if err != nil || o.dryRun {
@@ -139,15 +163,23 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 	} else {
 		env.Note("%s is revoked; replace all secrets that it could read", who)
 	}
-	if ofClient {
+	if target.client {
 		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
+	}
+	if o.keepAll && target.already {
+		if err := checkKeptBefore(ctx, env, who, target.key); err != nil {
+			return err
+		}
+	}
+	if o.keepAll {
+		adviseReview(env, target.key, target.invitation)
 	}
 	return nil
 }
 
 // revokedBefore returns the key that a word meant if the command is repeated, and otherwise the zero key.
 func revokedBefore(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (none record.PublicKey, err error) {
-	revoked, found := acl.FindRevoked(p.Text, word)
+	revoked, found := lastRevoked(ctx, env, p, word)
 	_, err = acl.Find(word, p.Members())
 	if !found || errors.Is(err, acl.ErrAmbiguous) {
 		return none, nil
@@ -170,6 +202,26 @@ func revokedBefore(ctx context.Context, env *cli.Env, p *cli.Policy, word string
 	}
 	both := []acl.Identity{{Alias: "(revoked)", Key: revoked}, {Alias: p.All.AliasOf(other), Key: other}}
 	return none, refuseNamesakes("a revoked and a retired host were called "+word, both).WithHint("give the key of one of them")
+}
+
+// lastRevoked is acl.FindRevoked for a name that several keys may have had. The order of their lines does not say which was revoked last.
+func lastRevoked(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (record.PublicKey, bool) {
+	var keys []record.PublicKey
+	for line := range bytes.Lines(p.Text) {
+		if key, found := acl.FindRevoked(line, word); found {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) > 1 {
+		log, _ := askLog(ctx, env) // without it, the last line counts
+		for _, t := range log {
+			i := slices.IndexFunc(keys, func(key record.PublicKey) bool { return !revokes(t.File, key) })
+			if i >= 0 && p.Descends(t.Signed) {
+				return keys[i], true
+			}
+		}
+	}
+	return acl.FindRevoked(p.Text, word)
 }
 
 // revokeText returns the text that revokes a key, or nil if the text in force already does all of that.
@@ -208,16 +260,11 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	if err != nil {
 		return err
 	}
-	key, err := findKey(now, who)
+	key, err := findAuthor(ctx, env, now, who)
 	if err != nil {
 		return err
 	}
-	var written []*apiv1.WrittenEntry
-	request := &apiv1.WrittenRequest{Author: key.String(), Since: timestamppb.New(after)}
-	err = cli.Receive(ctx, env, env.Agent().Policy.Written, request, func(r *apiv1.WrittenResponse) error {
-		written = append(written, r.GetEntries()...)
-		return nil
-	})
+	written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String(), Since: timestamppb.New(after)})
 	if err != nil {
 		return err
 	}
@@ -237,8 +284,33 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 		env.Warn("this host cannot read the versions marked (hidden), which may be live values")
 		env.Hint("review them on %s", fullReader(now))
 	}
-	env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
+	if time.Since(after) < allVersions {
+		env.Warn("a revocation also voids older versions, which this list lacks; --since 3650d lists them too")
+	}
+	if revokes(now.All, key) {
+		env.Note("%d versions by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", len(written), key)
+		env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", key)
+	} else {
+		env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
+	}
 	return nil
+}
+
+// findAuthor is findKey for a word that may also be the former name of a revoked key.
+func findAuthor(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (record.PublicKey, error) {
+	revoked, err := revokedBefore(ctx, env, p, word)
+	if err == nil && !revoked.IsZero() {
+		return revoked, nil
+	}
+	return findKey(p, word) // in doubt between a revoked and a retired host, it means the retired one: the list names its key
+}
+
+func askWritten(ctx context.Context, env *cli.Env, request *apiv1.WrittenRequest) (written []*apiv1.WrittenEntry, err error) {
+	err = cli.Receive(ctx, env, env.Agent().Policy.Written, request, func(r *apiv1.WrittenResponse) error {
+		written = append(written, r.GetEntries()...)
+		return nil
+	})
+	return written, err
 }
 
 func stateOfWritten(w *apiv1.WrittenEntry) string {

@@ -13,11 +13,17 @@ import (
 
 // settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
 // the hosts of a revoked invitation may have kept versions, and without those other values are lost.
-func settle(ctx context.Context, env *cli.Env, p *change, keep bool, options previewOptions) (*effect, error) {
+func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, options previewOptions) (*effect, error) {
+	options.voided = loss.keepAll
 	e, err := preview(ctx, env, p, options)
-	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts, dropUnreviewed}
-	if keep {
-		steps = append(steps, keepLost)
+	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts}
+	switch {
+	case loss.keepAll:
+		steps = append(steps, keepVoided)
+	case loss.keep:
+		steps = append(steps, dropUnreviewed, keepLost)
+	default:
+		steps = append(steps, dropUnreviewed)
 	}
 	for _, step := range steps {
 		if err != nil {
@@ -119,5 +125,5 @@ func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
 func tooManyKeeps(err error) *api.Error {
 	return api.Errorf(api.CodeTooLarge, "%w", err).
 		WithHint("a version without its index keeps the whole write; or write the values again with a trusted identity before\n" +
-			"you change the policy: `syncagent mirror PREFIX DIR --once`, check the files, `syncagent import DIR PREFIX`")
+			"you change the policy, by `put` or `batch`: `import` skips unchanged values")
 }

@@ -1,0 +1,132 @@
+package aclcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// `revoke --keep-all` keeps the versions that the revocation would void. These are not all that the key has signed. A keep line overrides
+// every rule, so it would make a write count that the key had no right to make, or that an intruder has dated for next week.
+// Superseded versions are kept too, because hosts run them behind a stopped change.
+
+// spareText is the room, in bytes, that keep lines leave in a policy for later changes.
+const spareText = 16 << 10
+
+// voidedVersions are the versions that a text would void.
+type voidedVersions struct {
+	current, superseded newestVersions
+}
+
+func (v *voidedVersions) add(one *apiv1.VoidedVersion) error {
+	version, _, err := record.ParseVersion(one.GetVersion())
+	switch {
+	case err != nil:
+		return err
+	case one.GetSuperseded():
+		v.superseded.add(version)
+	default:
+		v.current.add(version)
+	}
+	return nil
+}
+
+// newestVersions counts versions, and remembers at least as many of the newest as a policy can keep.
+type newestVersions struct {
+	count int
+	list  []acl.Keep
+}
+
+func (n *newestVersions) add(v record.Version) {
+	n.count++
+	n.list = append(n.list, acl.Keep{Version: v})
+	if len(n.list) == 2*acl.MaxKeeps {
+		n.list = n.newest(acl.MaxKeeps)
+	}
+}
+
+func (n *newestVersions) newest(limit int) []acl.Keep {
+	slices.SortFunc(n.list, func(a, b acl.Keep) int { return b.Version.Compare(a.Version) })
+	return n.list[:min(len(n.list), limit)]
+}
+
+// roomForKeeps returns how many more keep lines the text can take.
+func (p *change) roomForKeeps() int {
+	line := len("keep     \r\n") + len(acl.Keep{}.String())
+	return max(0, min(acl.MaxKeeps-len(p.next.Keeps), (acl.MaxText-spareText-len(p.text))/line))
+}
+
+// keepVoided adds keep lines for the versions that would become void. If they do not fit, it leaves out the oldest superseded ones.
+func keepVoided(env *cli.Env, p *change, e *effect) ([]byte, error) {
+	current, superseded := &e.voided.current, &e.voided.superseded
+	room := p.roomForKeeps()
+	if current.count > room {
+		return nil, api.Errorf(api.CodeTooLarge, "nothing is revoked: %s would have to be kept, and the policy has room for %d",
+			api.Counted(current.count, "current version"), room).
+			WithHint("choose one of these ways:\n" +
+				"  keep whole writes, at one line each: list the versions with --since 3650d, review them, pass the list through\n" +
+				"    `cut -d- -f1,2`, and give it to --keep\n" +
+				"  first write the values again with a trusted key, by `put` or `batch`; `import` skips unchanged values\n" +
+				"  revoke without --keep-all, which changes files on all hosts at once")
+	}
+	older := superseded.newest(room - current.count)
+	if left := superseded.count - len(older); left > 0 {
+		env.Warn("the policy has room for %s, so this leaves out the oldest %d of the superseded ones; "+
+			"a host that still runs one of them behind a stopped change loses that file", api.Counted(room, "more version"), left)
+	}
+	env.Note("this keeps %s and %s", api.Counted(current.count, "current version"), api.Counted(len(older), "superseded version"))
+	return acl.AddKeeps(p.text, slices.Concat(current.newest(room), older))
+}
+
+// cannotKeepAll explains an error that has stopped --keep-all before anything was signed.
+func cannotKeepAll(err error) error {
+	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField {
+		return api.Errorf(e.Code, "nothing is revoked: the agent is too old for --keep-all").
+			WithHint("upgrade and restart it; or list the versions with --since 3650d, and give the good ones to --keep")
+	}
+	return err
+}
+
+// checkKeptBefore ends a --keep-all for a key that was revoked already. It keeps nothing more, or a repeated command would accept what an
+// intruder has written since. So it fails if the earlier command has voided the values instead of keeping them.
+func checkKeptBefore(ctx context.Context, env *cli.Env, who string, key record.PublicKey) error {
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String()})
+	if err != nil {
+		return err
+	}
+	policy := acl.CompileFile(now.Network, now.File)
+	isKept := func(w *apiv1.WrittenEntry) bool {
+		v, _, err := record.ParseVersion(w.GetEntry().GetVersion())
+		return err == nil && policy.Allowed(key, nil, v)
+	}
+	hasPath := func(w *apiv1.WrittenEntry) bool { return w.GetEntry().GetPath() != "" } // the heartbeats of an invited host have none
+	hint := fmt.Sprintf("for a week, this brings void versions back:\n  syncagent acl revoke %[1]s --since 3650d > written\n"+
+		"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", key)
+	if slices.ContainsFunc(written, hasPath) && !slices.ContainsFunc(written, isKept) {
+		return cli.Usagef("%s is revoked already, and its versions are void: --keep-all does not bring them back", who).WithHint("%s", hint)
+	}
+	env.Warn("%s was revoked already, so --keep-all keeps no further versions", who)
+	env.Hint("%s", hint)
+	return nil
+}
+
+// adviseReview tells how to find an intruder's writes among the kept ones. It names the key, since a new key may soon have the name.
+func adviseReview(env *cli.Env, key record.PublicKey, ofInvitation bool) {
+	author := key.String()
+	if ofInvitation {
+		author = "HOST"
+	}
+	env.Warn("an intruder may have written some of the kept values and deletes, under any date")
+	env.Hint("review them: `syncagent acl revoke %s --since 3650d` lists them, `syncagent diff PATH` shows the last change of one, "+
+		"and `syncagent restore PREFIX --at TIME` undoes changes", author)
+}
