@@ -209,6 +209,7 @@ func TestDialCauseIsPlain(t *testing.T) {
 			{Cause: &net.OpError{Op: "dial", Err: unix.ENETUNREACH}}},
 		"another host has its address now: " + other.String(): {{Cause: fmt.Errorf("handshake: %w", sec.ErrPeerIDMismatch{Actual: other})}},
 		"this host has its address now":                       {{Cause: swarm.ErrDialToSelf}},
+		unix.ECONNREFUSED.Error():                             {{Cause: swarm.ErrDialToSelf}, {Cause: unix.ECONNREFUSED}},
 	} {
 		if got := nethost.Cause(&swarm.DialError{DialErrors: causes}); got != want {
 			t.Errorf("%q, want %q", got, want)

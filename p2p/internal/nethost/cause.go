@@ -23,6 +23,11 @@ func Cause(err error) string {
 		}
 		return strings.Join(strings.Fields(err.Error()), " ")
 	}
+	// Hosts share some addresses, such as that of Docker's bridge. One of these says nothing if the peer has others.
+	toOther := func(d swarm.TransportError) bool { return !errors.Is(d.Cause, swarm.ErrDialToSelf) }
+	if !slices.ContainsFunc(dial.DialErrors, toOther) {
+		return "this host has its address now"
+	}
 	var causes []string
 	for _, d := range dial.DialErrors {
 		// Where nobody is, QUIC ends like this, whatever TCP returned. TCP also says in a word why nothing can be sent.
@@ -32,8 +37,8 @@ func Cause(err error) string {
 		if other, ok := errors.AsType[sec.ErrPeerIDMismatch](d.Cause); ok {
 			return "another host has its address now: " + other.Actual.String()
 		}
-		if errors.Is(d.Cause, swarm.ErrDialToSelf) {
-			return "this host has its address now"
+		if !toOther(d) {
+			continue
 		}
 		cause := d.Cause
 		for next := errors.Unwrap(cause); next != nil; next = errors.Unwrap(next) {
