@@ -33,6 +33,9 @@ type PeerStatus struct {
 	LastArriving time.Time
 	// LastHeard is set for a member that is not connected, if it was since this agent started.
 	LastHeard time.Time
+	// FutileSyncs is how many syncs with a connected peer have ended in a row without a new block, although it was sending some. A sync
+	// that gets further than those before sets it to zero.
+	FutileSyncs int
 }
 
 // Peers returns all other members and all connected peers, ordered by alias.
@@ -97,6 +100,7 @@ func (n *Node) ConnectedPeers() []PeerStatus {
 	out := make([]PeerStatus, 0, len(sessions))
 	for _, s := range sessions {
 		p := PeerStatus{Peer: s.key, Alias: rights.Alias(s.key), Member: rights.Member(s.key), Connected: true, LastArriving: s.line.LastArriving()}
+		p.FutileSyncs = n.syncer.futile.of(s.key)
 		s.mu.Lock()
 		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest

@@ -24,6 +24,9 @@ const (
 	readAhead  = 8   // frames, while the replica stores a large write
 	sameRounds = 3   // syncs in a row that find a difference and no reason for it raise the alarm
 
+	// maxLoose is how many entries an honest peer sends between two blocks: those behind the first, and those ahead of the second.
+	maxLoose = 2 * record.MaxSlots
+
 	policyPoll = 10 * time.Millisecond
 )
 
@@ -36,6 +39,8 @@ type synced struct {
 	blocks   int              // new ones
 	delayed  int              // left out for now
 	early    int              // entries since the last new block, which a next one should name
+	loose    int              // entries without a block since then, new or not
+	forGap   bool             // it asks for a gap, whose answer begins with blocks that this host has
 	lastNew  time.Duration    // uptime when the last new one came
 	began    time.Duration    // uptime
 	missing  []record.Digest  // named by those that came
@@ -46,7 +51,7 @@ type synced struct {
 
 // sync runs one sync as the asking side. It fetches the blocks of a gap, or everything that the peer has and we lack.
 func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps []record.Digest) (r synced, err error) {
-	r = synced{transfer: t, missing: sy.seen.notGossiped(gaps), lastNew: uptime(), began: uptime()}
+	r = synced{transfer: t, forGap: gaps != nil, missing: sy.seen.notGossiped(gaps), lastNew: uptime(), began: uptime()}
 	began := sy.replica.AgentTime()
 	if gaps != nil && len(r.missing) == 0 {
 		return r, nil
@@ -67,6 +72,7 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 			return r, err
 		}
 		r.missing = nil // more than a gap is missing: in ascending height nothing has to be parked
+		r.forGap = false
 	}
 	isFirst := sy.stages.isFirst(s) // before the question: it may get there while it answers
 	for _, part := range codec.EncodeVector(sy.replica.Vector(s.key)) {
@@ -181,8 +187,20 @@ func (sy *syncer) askHeads(ctx context.Context, s *session, f *codec.Conn, r *sy
 	return sy.askMissing(ctx, s, f, r, askRounds)
 }
 
-// delivery returns when the replica has stored what one frame brought.
-type delivery func(context.Context) (record.Ingested, error)
+// delivery is one frame that the replica has been given.
+type delivery struct {
+	stored func(context.Context) (record.Ingested, error) // returns when it is stored
+	loose  int                                            // its entries without a block
+}
+
+func looseEntries(parcels []record.Parcel) (n int) {
+	for _, p := range parcels {
+		if len(p.Block) == 0 {
+			n += len(p.Entries)
+		}
+	}
+	return n
+}
 
 // receive takes the answer to one request, to its last frame. While the replica stores what some frames brought, the next ones
 // are read and checked.
@@ -196,11 +214,11 @@ func (sy *syncer) receive(ctx context.Context, s *session, f *codec.Conn, r *syn
 		ended <- sy.readAnswer(ctx, s, f, r, delivered)
 	}()
 	var failed error
-	for stored := range delivered {
+	for d := range delivered {
 		if failed != nil {
 			continue
 		}
-		failed = sy.noteStored(ctx, s, stored, r)
+		failed = sy.noteStored(ctx, s, d, r)
 		if failed != nil {
 			cancel()
 		}
@@ -209,18 +227,25 @@ func (sy *syncer) receive(ctx context.Context, s *session, f *codec.Conn, r *syn
 }
 
 // noteStored waits for a delivery and adds the outcome to r.
-func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r *synced) error {
-	got, err := stored(ctx)
+func (sy *syncer) noteStored(ctx context.Context, s *session, d delivery, r *synced) error {
+	got, err := d.stored(ctx)
 	if err != nil {
 		return fmt.Errorf("store blocks: %w", err)
 	}
 	sy.noteIngested(s, got, "sync")
+	if got.New+got.Entries+got.Early > 0 {
+		sy.futile.reset(s.key)
+	}
 	r.early += got.Early
+	r.loose += d.loose
 	if got.New > 0 {
 		r.early = 0
+		r.loose = 0
 	}
 	awaitsBlock := got.Early > 0 && r.early <= record.MaxSlots
-	if got.New > 0 || got.Entries > 0 || awaitsBlock {
+	// After a break, the peer repeats entries that the replica has kept, on its way to their block.
+	repeats := !r.forGap && d.loose > 0 && r.loose <= maxLoose
+	if got.New > 0 || got.Entries > 0 || awaitsBlock || repeats {
 		r.lastNew = uptime()
 	} else if uptime()-r.lastNew > limits.Fruitless {
 		return errors.New("peer sends nothing new")
@@ -279,7 +304,7 @@ func (sy *syncer) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *
 				return fmt.Errorf("store blocks: %w", err)
 			}
 			select {
-			case delivered <- stored:
+			case delivered <- delivery{stored, looseEntries(parcels)}:
 			case <-ctx.Done():
 				return ctx.Err()
 			}

@@ -243,13 +243,26 @@ func TestInterruptedSyncGoesOnWhereItWas(t *testing.T) {
 // TestPeerThatSendsNothingNewIsGivenUp: a peer that sends blocks without end, and none that is new, does not hold up others.
 func TestPeerThatSendsNothingNewIsGivenUp(t *testing.T) {
 	sy, r := new(syncer), synced{lastNew: uptime()}
-	old := func(context.Context) (record.Ingested, error) { return record.Ingested{}, nil }
+	old := delivery{stored: nothingNew}
 	if err := sy.noteStored(t.Context(), &session{}, old, &r); err != nil {
 		t.Fatal(err)
 	}
 	r.lastNew -= limits.Fruitless
 	if err := sy.noteStored(t.Context(), &session{}, old, &r); err == nil {
 		t.Error("it is listened to for ever")
+	}
+}
+
+func nothingNew(context.Context) (record.Ingested, error) { return record.Ingested{}, nil }
+
+func TestG10_RepeatedEntriesKeepASyncOpenOnlyUntilABlockIsDue(t *testing.T) {
+	sy, r := new(syncer), synced{}
+	for n := 1; n <= maxLoose+1; n++ {
+		r.lastNew = uptime() - 2*limits.Fruitless
+		err := sy.noteStored(t.Context(), &session{}, delivery{nothingNew, 1}, &r)
+		if (err != nil) != (n > maxLoose) {
+			t.Fatalf("entry %d: %v", n, err)
+		}
 	}
 }
 
@@ -360,7 +373,7 @@ func TestMissingBlocksOfASyncAreBounded(t *testing.T) {
 		return record.Ingested{Missing: make([]record.Digest, codec.MaxDigests-1)}, nil
 	}
 	for range 10 {
-		if err := sy.noteStored(t.Context(), &session{}, endless, &r); err != nil {
+		if err := sy.noteStored(t.Context(), &session{}, delivery{stored: endless}, &r); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -42,7 +42,7 @@ var errSliceOver = errors.New("another peer is next")
 // that gossip lost.
 //
 // Its goroutines are run, one for each sync, and a reader for each answer; requests are served on the goroutines of their streams. Only
-// lane has a lock. The state for each peer is a syncState, under the lock of the session.
+// lane and futile have locks. The state for each peer is a syncState, under the lock of the session.
 type syncer struct {
 	sessions *sessionTable
 	open     opener
@@ -58,6 +58,7 @@ type syncer struct {
 	alarm    alarmFunc
 	log      *slog.Logger
 
+	futile  futileSyncs
 	wake    pause.Signal                        // a session may need a sync
 	changed atomic.Int64                        // uptime when the replica got its last block
 	ended   atomic.Pointer[time.Time]           // the last sync; nil: there was none
@@ -73,7 +74,7 @@ func newPastDigests() *lru.Cache[[32]byte, time.Duration] {
 
 // syncState says which sync with a peer is due. A digest that differs requests a sync, and blocks that name missing ones
 // make a gap. Both wait for syncRetry; a gap then waits for gapDelay, and a sync, unless it is urgent, until no new blocks
-// come. The gap is asked for first.
+// come. The gap is asked for first, unless the last sync has failed.
 type syncState struct {
 	syncing    bool // a sync is under way, and no other may begin
 	syncDue    bool // its digest differs from ours
@@ -108,6 +109,7 @@ func (sy *syncer) noteDigest(s *session, payload []byte) (codec.DigestNote, erro
 	}
 	s.mu.Unlock()
 	if lacksNothing {
+		sy.futile.reset(s.key)
 		sy.replica.CaughtUp(sy.replica.AgentTime())
 	} else {
 		sy.wake.Notify()
@@ -124,6 +126,18 @@ func (s *syncState) requestSync(urgent bool) {
 		s.syncDue, s.dueSince = true, time.Now()
 	}
 	s.urgent = s.urgent || urgent
+}
+
+// takeGaps returns the blocks that the next sync asks for; nil: everything. The answer about a gap begins with old blocks, and on a slow
+// line it may be given up before the new ones. Steady writes would renew that gap for ever, so a whole sync follows a failure.
+// The caller holds the session's lock.
+func (s *syncState) takeGaps() []record.Digest {
+	gaps := s.gaps
+	s.gaps = nil
+	if s.syncRetry.failures > 0 {
+		return nil
+	}
+	return gaps
 }
 
 // lookAgain says that a session may need a sync.
@@ -160,6 +174,10 @@ func (sy *syncer) run(ctx context.Context) {
 			r, err := sy.sync(ctx, s, t, gaps)
 			if err == nil && gaps == nil {
 				s.noteHeard(began)
+				sy.futile.reset(s.key)
+			}
+			if err != nil && ctx.Err() == nil {
+				sy.noteFutile(s, r)
 			}
 			if ctx.Err() == nil {
 				sy.noteSync(s, r, err)
@@ -193,7 +211,7 @@ func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, 
 	}
 	pick.mu.Lock()
 	defer pick.mu.Unlock()
-	gaps, pick.gaps = pick.gaps, nil
+	gaps = pick.takeGaps()
 	if gaps == nil {
 		pick.syncDue, pick.urgent = false, false
 	}

@@ -189,3 +189,12 @@ func TestSyncYieldsLaterToAPeerWithTheSameBlocks(t *testing.T) {
 		t.Error("a peer with other blocks waits")
 	}
 }
+
+func TestGapsDoNotKeepAFailedSyncFromItsRetry(t *testing.T) {
+	for failures, want := range []int{1, 0} {
+		s := syncState{gaps: []record.Digest{{1}}, syncRetry: retry{failures: failures}}
+		if got := s.takeGaps(); len(got) != want || s.gaps != nil {
+			t.Errorf("after %d failures it asks for %d blocks, and keeps %d", failures, len(got), len(s.gaps))
+		}
+	}
+}

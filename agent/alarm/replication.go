@@ -39,6 +39,7 @@ type Replication struct {
 	arrived atomic.Bool // since the last look
 
 	blocks, values stall.Timer
+	futile         futility
 	looked         time.Time
 	reached        time.Time        // when a member last had a connection that worked, or there was none to reach
 	connected      time.Time        // when one last had any connection
@@ -68,6 +69,7 @@ func (g *Replication) Look(now time.Time) {
 	}
 	g.lookAtBlocks(connected, now)
 	g.lookAtValues()
+	g.futile.look(connected, g.looked, now)
 	g.looked, g.crawled = now, crawls
 
 	g.set(alarmcode.Isolated, g.isolation(members, now), explainIsolation)
@@ -140,7 +142,7 @@ func (g *Replication) stall() string {
 	case g.values.Stalled():
 		return fmt.Sprintf("this host lacks %s, and none has arrived for %s", api.Counted(g.missing, "value"), stall.Limit)
 	}
-	return ""
+	return g.futile.message()
 }
 
 // set raises or clears an alarm. It is left out while one of some others is raised.

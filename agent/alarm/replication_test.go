@@ -25,6 +25,13 @@ func TestReplication(t *testing.T) {
 	differs := p2p.PeerStatus{Member: true, Connected: true}
 	ahead := p2p.PeerStatus{Member: true, Connected: true, Lag: 7, LastSync: time.Unix(1, 0)}
 	with := func(peers ...p2p.PeerStatus) moment { return moment{peers: peers} }
+	crawling := func(key byte, futile int) p2p.PeerStatus {
+		p := ahead
+		p.Peer[0] = key
+		p.LastArriving = time.Now()
+		p.FutileSyncs = futile
+		return p
+	}
 	for name, c := range map[string]struct {
 		at    func(second int) moment
 		code  string // empty: no alarm in ten minutes
@@ -63,6 +70,14 @@ func TestReplication(t *testing.T) {
 			p.LastArriving = time.Now()
 			return moment{peers: []p2p.PeerStatus{p}, missing: 1}
 		}},
+		"syncs keep ending while bytes arrive": {func(second int) moment {
+			if second%40 >= 20 {
+				return with(away)
+			}
+			return with(crawling(0, second/40))
+		}, alarmcode.SyncStalled, 120},
+		"a frame crawls after two breaks": {at: func(int) moment { return with(crawling(0, 2)) }},
+		"another peer takes over":         {at: func(int) moment { return with(crawling(0, 5), crawling(1, 0)) }},
 		"a long catch-up": {at: func(second int) moment {
 			return moment{peers: []p2p.PeerStatus{ahead}, missing: second, arrived: second%20 == 0}
 		}},
