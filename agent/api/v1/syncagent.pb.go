@@ -8251,6 +8251,8 @@ type HostReport struct {
 	CommandsBehind []string `protobuf:"bytes,41,rep,name=commands_behind,json=commandsBehind,proto3" json:"commands_behind,omitempty"`
 	// Its mirror and template services that do not run. Only between members.
 	StoppedMirrors []*StoppedMirror `protobuf:"bytes,42,rep,name=stopped_mirrors,json=stoppedMirrors,proto3" json:"stopped_mirrors,omitempty"`
+	// The names of those services, as in Mirror.service; at most 200. They are no paths, so every caller gets them.
+	StoppedServices []string `protobuf:"bytes,47,rep,name=stopped_services,json=stoppedServices,proto3" json:"stopped_services,omitempty"`
 	// The members to which it has lost its connection: seconds since their last sign, by the first eight bytes of the key. Only between members.
 	LostS         map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -8416,6 +8418,13 @@ func (x *HostReport) GetCommandsBehind() []string {
 func (x *HostReport) GetStoppedMirrors() []*StoppedMirror {
 	if x != nil {
 		return x.StoppedMirrors
+	}
+	return nil
+}
+
+func (x *HostReport) GetStoppedServices() []string {
+	if x != nil {
+		return x.StoppedServices
 	}
 	return nil
 }
@@ -11144,7 +11153,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xa3\x06\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xce\x06\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -11168,7 +11177,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"policyHash\x12!\n" +
 	"\ffiles_behind\x18( \x03(\tR\vfilesBehind\x12'\n" +
 	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\x12D\n" +
-	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12:\n" +
+	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12)\n" +
+	"\x10stopped_services\x18/ \x03(\tR\x0fstoppedServices\x12:\n" +
 	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	maxHostAlarms  = 50
-	maxHostMessage = 1000 // bytes
+	maxHostAlarms   = 50
+	maxHostServices = 200
+	maxHostMessage  = 1000 // bytes
 )
 
 // Report returns the encoded HostReport of this agent, without the texts that the asking member may not see.
@@ -51,6 +52,11 @@ func (o Responder) report() *apiv1.HostReport {
 		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
 		Ready:   o.Serves() && !kv.Unsynced(o.Store),
 		Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+	}
+	for _, m := range mirrors {
+		if m.GetState() == mirrorGone && m.GetService() != "" {
+			r.StoppedServices = append(r.StoppedServices, m.GetService())
+		}
 	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
@@ -119,6 +125,9 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	}
 	for _, id := range r.GetAdmins()[:min(len(r.GetAdmins()), record.MaxAdmins)] {
 		out.Admins = append(out.Admins, shortText(id))
+	}
+	for _, name := range r.GetStoppedServices()[:min(len(r.GetStoppedServices()), maxHostServices)] {
+		out.StoppedServices = append(out.StoppedServices, shortText(name))
 	}
 	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
 		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}
