@@ -8,7 +8,7 @@ var (
 	filesNeeded   = Urgency{Pages: true, Text: "now, if an application on that host needs the new files"}
 	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
 	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
-	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](policy-rules.md#revoke-a-host)"}
+	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](oncall.md#a-host-is-stolen)"}
 	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has it until it is admitted"}
 	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
 	checkDisk     = Urgency{Text: "today: check the disk of that host. It fetches what the others have"}
@@ -297,7 +297,8 @@ var (
 			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
 			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
-				"there says why; only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",
+				"there says why; if a check refused it, run the check there by hand, since a local file may be the cause; " +
+				"only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",
 			cause.Services: "publish the services again, corrected if need be: syncagent services apply FILE; if no admin made this " +
 				"change, syncagent history PATH names its author",
 		},
@@ -314,7 +315,8 @@ var (
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
-			cause.Refused: "write a better value, or repair the command: syncagent status on that host shows what it printed",
+			cause.Refused: "write a better value, or repair the command: syncagent status on that host shows what it printed; " +
+				"if a check refused it, run the check there by hand, since a local file may be the cause",
 			cause.Drifted: "make the file and its value equal again, or fix what the message names: the mirror only reports the " +
 				"difference",
 			cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +

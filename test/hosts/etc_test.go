@@ -181,7 +181,10 @@ func (s servers) takeOver() {
 			return head + "mirrors:\n" + s.selected(definitions, "\n\n", "name: ")
 		}},
 		example{begins: "syncagent services apply", on: "web1", with: map[string]string{"--wait all": "--wait all --timeout 10m"}},
-		example{begins: "syncagent get /etc/hosts", on: "web1", then: "web1: getent ahostsv4 db"},
+		example{
+			begins: "syncagent edit /etc/hosts", on: "web1", then: "web1: runuser -u nobody getent ahostsv4 db",
+			with: map[string]string{"syncagent": `umask 027; EDITOR="sed -i '1a 10.77.0.20 db'" syncagent`},
+		},
 	)
 }
 

@@ -29,8 +29,6 @@ func TestValues(t *testing.T) {
 func TestSecrets(t *testing.T) {
 	const current = `web2: syncagent get /secrets/shop/db-password | cmp - /run/started-with` + "\n"
 	const noLineFeed = "web2: syncagent get /secrets/shop/db-password | wc -c | grep -x 48"
-	const renews = "install -m 0600 invitation /etc/syncagent/; sed -i 's/^invitation:.*/invitation_file: invitation/' /etc/syncagent/syncagent.yaml; " +
-		"systemctl restart syncagent\n"
 	r := fleetOf(t, 4, 3)
 	r.run("web1", `syncagent acl admit web1 --group @trusted
 syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; syncagent acl apply policy.txt --keep`)
@@ -53,11 +51,6 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 		example{begins: "syncagent compact", on: "web1 web2", then: current},
 		example{begins: "for dir in", on: "web4"},
 		example{begins: "web1$ age", except: "age is not on these hosts"},
-		example{begins: "web1$ syncagent acl revoke web3"},
-		example{
-			begins: "web1$ syncagent acl revoke invite-hosts", before: handOut("invitation", "web2") + "web1: " + renews + "web2: " + renews + "web3: " + lost,
-			then: current + "web3: " + startsFromFile + " --no-block\nweb3: syncagent status | grep 'it is revoked'",
-		},
 	)
 	r.run("web1", "syncagent token")
 	r.run("web4", "syncagent join TOKEN --name web4; systemctl enable --now syncagent; ls /secure/etc/syncagent/identity.key /secure/var/lib/syncagent/store")

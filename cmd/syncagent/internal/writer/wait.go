@@ -27,7 +27,7 @@ const WaitHelp = `
 With --wait, the command returns when these hosts have the result, also if there was nothing to write:
 
   N           N hosts for each path, including this one
-  all         all hosts that may read it
+  all         all hosts that may read it, except stopped ones that were invited without --permanent
   connected   those of them that are connected
   HOST,...    the named hosts: alias, name or end of the ID
 
