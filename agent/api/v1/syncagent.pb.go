@@ -658,7 +658,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -1905,6 +1905,8 @@ type WaitResponse struct {
 	UnconfirmedPath string `protobuf:"bytes,6,opt,name=unconfirmed_path,json=unconfirmedPath,proto3" json:"unconfirmed_path,omitempty"`
 	// Names of the readers of such paths that do not answer.
 	SilentReaders []string `protobuf:"bytes,7,rep,name=silent_readers,json=silentReaders,proto3" json:"silent_readers,omitempty"`
+	// With connected, and without unchanged: names of the members that may read one of the paths, and were not waited for.
+	Unreached     []string `protobuf:"bytes,20,rep,name=unreached,proto3" json:"unreached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1984,6 +1986,13 @@ func (x *WaitResponse) GetUnconfirmedPath() string {
 func (x *WaitResponse) GetSilentReaders() []string {
 	if x != nil {
 		return x.SilentReaders
+	}
+	return nil
+}
+
+func (x *WaitResponse) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
 	}
 	return nil
 }
@@ -2125,7 +2134,10 @@ type RolloutRequest struct {
 	// A path, or a prefix as in ListRequest; at most 10,000 entries.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How long to wait for those that do not answer; absent: 3 seconds.
-	Timeout       *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// A host that is done with the entries, but not with a delete below the path, gets an error. That question may outlast the timeout.
+	// If no entry is left, the call then fails with the code replicas. Earlier agents refuse this field.
+	Removals      bool `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2172,6 +2184,13 @@ func (x *RolloutRequest) GetTimeout() *durationpb.Duration {
 		return x.Timeout
 	}
 	return nil
+}
+
+func (x *RolloutRequest) GetRemovals() bool {
+	if x != nil {
+		return x.Removals
+	}
+	return false
 }
 
 type RolloutResponse struct {
@@ -8237,6 +8256,8 @@ type HostReport struct {
 	Api string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
 	// The answer to a WaveQuestion, in place of all other fields. Earlier releases ignore the question, and send those.
 	Wave *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
+	// Likewise the answer to a DeletesQuestion. Absent: the host cannot say.
+	Deletes *DeletesAnswer `protobuf:"bytes,13,opt,name=deletes,proto3" json:"deletes,omitempty"`
 	// Peer IDs of the admins that it trusts now. Empty: its release follows no handover.
 	Admins []string `protobuf:"bytes,20,rep,name=admins,proto3" json:"admins,omitempty"`
 	// Its configuration says that it follows no handover.
@@ -8373,6 +8394,13 @@ func (x *HostReport) GetWave() *WaveAnswer {
 	return nil
 }
 
+func (x *HostReport) GetDeletes() *DeletesAnswer {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
 func (x *HostReport) GetAdmins() []string {
 	if x != nil {
 		return x.Admins
@@ -8439,7 +8467,7 @@ func (x *HostReport) GetLostS() map[uint64]uint32 {
 // How far a service had come when it stopped.
 type StoppedMirror struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "/" stands for one that the asker may not read.
+	// "/" stands for one that the asker may not read. A single file has the path of its value, or "" if the asker may not read that.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// It lacks the versions that were written later.
 	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
@@ -8532,7 +8560,9 @@ type WaveQuestion struct {
 	// In place of all the above, and no question: `syncagent leave` has succeeded on the asker. It repeats this until its agent ends.
 	Left bool `protobuf:"varint,41,opt,name=left,proto3" json:"left,omitempty"`
 	// Likewise: the agent of the asker is being stopped, and takes no more changes.
-	Stops         bool `protobuf:"varint,42,opt,name=stops,proto3" json:"stops,omitempty"`
+	Stops bool `protobuf:"varint,42,opt,name=stops,proto3" json:"stops,omitempty"`
+	// In place of all the above.
+	Deletes       *DeletesQuestion `protobuf:"bytes,50,opt,name=deletes,proto3" json:"deletes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8644,6 +8674,123 @@ func (x *WaveQuestion) GetStops() bool {
 	return false
 }
 
+func (x *WaveQuestion) GetDeletes() *DeletesQuestion {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
+// Between members: how far is a host with the deletes that it shows in a range of paths? Only paths that both may read count. Expired
+// values and the paths of rollouts do not.
+type DeletesQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ends of the range, which belong to it. Both hosts must have the right to read them.
+	First         string `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          string `protobuf:"bytes,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletesQuestion) Reset() {
+	*x = DeletesQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletesQuestion) ProtoMessage() {}
+
+func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
+func (*DeletesQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *DeletesQuestion) GetFirst() string {
+	if x != nil {
+		return x.First
+	}
+	return ""
+}
+
+func (x *DeletesQuestion) GetLast() string {
+	if x != nil {
+		return x.Last
+	}
+	return ""
+}
+
+// It covers the first deletes of the range in the order of their paths, at most 65,536.
+type DeletesAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SHA-256 over the path, a zero byte and the binary version of each.
+	Digest []byte `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// One byte for each, compressed by DEFLATE: its Stage, or 16 if it is stored and no mirror holds its path.
+	States        []byte `protobuf:"bytes,2,opt,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletesAnswer) Reset() {
+	*x = DeletesAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletesAnswer) ProtoMessage() {}
+
+func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
+func (*DeletesAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *DeletesAnswer) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *DeletesAnswer) GetStates() []byte {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
 // WaveAnswer is wave.Answer, whose comments say what the fields mean.
 type WaveAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8672,7 +8819,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8684,7 +8831,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8697,7 +8844,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -8808,7 +8955,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8820,7 +8967,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8833,7 +8980,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -8941,7 +9088,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8953,7 +9100,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8966,7 +9113,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -9155,7 +9302,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9167,7 +9314,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9180,7 +9327,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -9279,7 +9426,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9291,7 +9438,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9304,7 +9451,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -9335,7 +9482,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9347,7 +9494,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9360,7 +9507,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -9394,7 +9541,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9406,7 +9553,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9419,7 +9566,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -9475,7 +9622,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9487,7 +9634,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9500,7 +9647,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -9555,7 +9702,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9567,7 +9714,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9580,7 +9727,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -9644,7 +9791,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9656,7 +9803,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9669,7 +9816,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -9757,7 +9904,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9769,7 +9916,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9782,7 +9929,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -9830,7 +9977,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9842,7 +9989,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9855,7 +10002,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -9922,7 +10069,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9934,7 +10081,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9947,7 +10094,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -10013,7 +10160,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10025,7 +10172,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10038,7 +10185,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -10154,7 +10301,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10166,7 +10313,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10179,7 +10326,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 type WaitingResponse struct {
@@ -10192,7 +10339,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10204,7 +10351,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10217,7 +10364,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10242,7 +10389,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10254,7 +10401,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10267,7 +10414,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -10308,7 +10455,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10320,7 +10467,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10384,7 +10531,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10396,7 +10543,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10644,7 +10791,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tunchanged\x18\n" +
 	" \x01(\bR\tunchanged\x12\x19\n" +
 	"\bin_doubt\x18\v \x03(\tR\ainDoubt\x12\x19\n" +
-	"\bcatch_up\x18\f \x01(\tR\acatchUp\"\xf3\x01\n" +
+	"\bcatch_up\x18\f \x01(\tR\acatchUp\"\x91\x02\n" +
 	"\fWaitResponse\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x16\n" +
 	"\x06stored\x18\x02 \x03(\tR\x06stored\x12\x18\n" +
@@ -10652,7 +10799,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\x12\x19\n" +
 	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
 	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
-	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\"\xb8\x02\n" +
+	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\x12\x1c\n" +
+	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xb8\x02\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -10667,10 +10815,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bmirrored\x18\t \x01(\x03R\bmirrored\x12\x1c\n" +
 	"\ttriggered\x18\n" +
 	" \x01(\x03R\ttriggered\x12\x18\n" +
-	"\awaiting\x18\v \x01(\tR\awaiting\"Y\n" +
+	"\awaiting\x18\v \x01(\tR\awaiting\"u\n" +
 	"\x0eRolloutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
-	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x8d\x01\n" +
+	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1a\n" +
+	"\bremovals\x18\x03 \x01(\bR\bremovals\"\x8d\x01\n" +
 	"\x0fRolloutResponse\x12\x14\n" +
 	"\x05paths\x18\x01 \x01(\x03R\x05paths\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -11153,7 +11302,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xce\x06\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\x85\a\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -11169,7 +11318,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bsplay_ms\x18\n" +
 	" \x01(\x03R\asplayMs\x12\x10\n" +
 	"\x03api\x18\v \x01(\tR\x03api\x12,\n" +
-	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
+	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x125\n" +
+	"\adeletes\x18\r \x01(\v2\x1b.syncagent.v1.DeletesAnswerR\adeletes\x12\x16\n" +
 	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
 	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
@@ -11188,7 +11338,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\xa8\x02\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xe1\x02\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -11200,7 +11350,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\btemplate\x18\b \x01(\tR\btemplate\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
 	"\x04left\x18) \x01(\bR\x04left\x12\x14\n" +
-	"\x05stops\x18* \x01(\bR\x05stops\"\x8a\x04\n" +
+	"\x05stops\x18* \x01(\bR\x05stops\x127\n" +
+	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\";\n" +
+	"\x0fDeletesQuestion\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
+	"\rDeletesAnswer\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\x8a\x04\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -11477,7 +11634,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -11596,37 +11753,39 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*HostReport)(nil),                 // 114: syncagent.v1.HostReport
 	(*StoppedMirror)(nil),              // 115: syncagent.v1.StoppedMirror
 	(*WaveQuestion)(nil),               // 116: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 117: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 118: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 119: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 120: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 121: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 122: syncagent.v1.MirrorPreparation
-	(*ListedValue)(nil),                // 123: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 124: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 125: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 126: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 127: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 128: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 129: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 130: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 131: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 132: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 133: syncagent.v1.WaitingHost
-	nil,                                // 134: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 135: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 136: syncagent.v1.KnownResponse.Answer
-	nil,                                // 137: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 138: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 139: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 140: google.protobuf.MethodOptions
+	(*DeletesQuestion)(nil),            // 117: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 118: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 119: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 120: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 121: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 122: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 123: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 124: syncagent.v1.MirrorPreparation
+	(*ListedValue)(nil),                // 125: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 126: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 127: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 128: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 129: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 130: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 131: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 132: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 133: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 134: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 135: syncagent.v1.WaitingHost
+	nil,                                // 136: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 137: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 138: syncagent.v1.KnownResponse.Answer
+	nil,                                // 139: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 140: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 141: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 142: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	138, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	138, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	138, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	139, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	140, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	140, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	140, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	141, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -11635,14 +11794,14 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	103, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	134, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	135, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	136, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	139, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	136, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	137, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	138, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	141, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	139, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	141, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	108, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -11660,21 +11819,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	138, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	140, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	138, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	140, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	139, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	138, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	141, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	140, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	138, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	140, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	99,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	98,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	94,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -11686,7 +11845,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	98,  // 61: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	12,  // 62: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	12,  // 63: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	138, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	140, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	102, // 65: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	12,  // 66: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	106, // 67: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -11696,142 +11855,144 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	33,  // 71: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	108, // 72: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	12,  // 73: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	139, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	141, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	113, // 75: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 76: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	114, // 77: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 78: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	138, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	140, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	53,  // 80: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	133, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	117, // 82: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	115, // 83: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	137, // 84: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	138, // 85: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	124, // 86: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	10,  // 87: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	118, // 88: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	124, // 89: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 90: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 91: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	130, // 92: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	128, // 93: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	124, // 94: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	124, // 95: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	122, // 96: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	124, // 97: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	120, // 98: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	121, // 99: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 100: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 101: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	124, // 102: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	124, // 103: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	123, // 104: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	124, // 105: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	129, // 106: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	127, // 107: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	125, // 108: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	124, // 109: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	123, // 110: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	125, // 111: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	124, // 112: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 113: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 114: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	103, // 115: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 116: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 117: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	133, // 118: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	138, // 119: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 120: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	138, // 121: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	138, // 122: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	140, // 123: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 124: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 125: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 126: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 127: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 128: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 129: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 130: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 131: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 132: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 133: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 134: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 135: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 136: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	107, // 137: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	109, // 138: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 139: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 140: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 141: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 142: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 143: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 144: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 145: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 146: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 147: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	104, // 148: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 149: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 150: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 151: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 152: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	119, // 153: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 154: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 155: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 156: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	111, // 157: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	131, // 158: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 159: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 160: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 161: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 162: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 163: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	100, // 164: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 165: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 166: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 167: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 168: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 169: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 170: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 171: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 172: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 173: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 174: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 175: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 176: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 177: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	110, // 178: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 179: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 180: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 181: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 182: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 183: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 184: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 185: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 186: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 187: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	105, // 188: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 189: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 190: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 191: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 192: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	126, // 193: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 194: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 195: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 196: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	112, // 197: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	132, // 198: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 199: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 200: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 201: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 202: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 203: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	101, // 204: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	165, // [165:205] is the sub-list for method output_type
-	125, // [125:165] is the sub-list for method input_type
-	124, // [124:125] is the sub-list for extension type_name
-	123, // [123:124] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	135, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	119, // 82: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	118, // 83: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	115, // 84: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	139, // 85: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	140, // 86: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	126, // 87: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	117, // 88: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	10,  // 89: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	120, // 90: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	126, // 91: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 92: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 93: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	132, // 94: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	130, // 95: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	126, // 96: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	126, // 97: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	124, // 98: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	126, // 99: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 100: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	123, // 101: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 102: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 103: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	126, // 104: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	126, // 105: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	125, // 106: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	126, // 107: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	131, // 108: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	129, // 109: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	127, // 110: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	126, // 111: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	125, // 112: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	127, // 113: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	126, // 114: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 115: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 116: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	103, // 117: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 118: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 119: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	135, // 120: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	140, // 121: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 122: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	140, // 123: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	140, // 124: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	142, // 125: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 126: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 127: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 128: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 129: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 130: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 131: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 132: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 133: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 134: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 135: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 136: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 137: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 138: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	107, // 139: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	109, // 140: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 141: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 142: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 143: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 144: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 145: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 146: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 147: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 148: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 149: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	104, // 150: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 151: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 152: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 153: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 154: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	121, // 155: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 156: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 157: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 158: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	111, // 159: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	133, // 160: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 161: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 162: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 163: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 164: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 165: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	100, // 166: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 167: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 168: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 169: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 170: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 171: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 172: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 173: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 174: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 175: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 176: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 177: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 178: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 179: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	110, // 180: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 181: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 182: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 183: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 184: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 185: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 186: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 187: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 188: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 189: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	105, // 190: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 191: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 192: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 193: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 194: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	128, // 195: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 196: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 197: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 198: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	112, // 199: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	134, // 200: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 201: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 202: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 203: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 204: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 205: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	101, // 206: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	167, // [167:207] is the sub-list for method output_type
+	127, // [127:167] is the sub-list for method input_type
+	126, // [126:127] is the sub-list for extension type_name
+	125, // [125:126] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -11860,7 +12021,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   127,
+			NumMessages:   129,
 			NumExtensions: 1,
 			NumServices:   9,
 		},
