@@ -40,21 +40,21 @@ func TestEmptyDirectoriesGiveWay(t *testing.T) {
 	}
 }
 
-// TestSharedDirectoriesGoWithTheirFiles holds that in ModeBoth a tree that is deleted on one host leaves no skeleton on the
-// host where somebody made it.
-func TestSharedDirectoriesGoWithTheirFiles(t *testing.T) {
+// DokuWiki does not run without the directory for its locks, which come and go.
+func TestSharedDirectoriesStayUnlessTheMirrorMadeThem(t *testing.T) {
 	t.Parallel()
 	b := pushBench(t, ModeBoth)
 	b.opt.MaxDelete = 1
 	b.write("site/deep/f", "x")
-	b.write("other/f", "x")
+	b.write("found/f", "x")
+	b.src.write(put("/p/found/f", "x"), put("/p/made/f", "x"))
 	b.push()
-	if err := os.Mkdir(b.path("other/mine"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	b.src.write(del("/p/site/deep/f"), del("/p/other/f"))
+	b.src.write(del("/p/site/deep/f"), del("/p/found/f"), del("/p/made/f"))
 	b.push()
-	b.expect(map[string]string{"other/mine/": ""})
+	b.expect(map[string]string{"site/deep/": "", "found/": ""})
+	b.src.write(put("/p/site", "a file"))
+	b.push()
+	b.expect(map[string]string{"site": "a file", "found/": ""})
 }
 
 // TestSetgidIsPassedOn holds that directories which a mirror makes belong to the group of those above, as with mkdir.

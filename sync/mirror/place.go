@@ -78,7 +78,7 @@ func (pl *placer) place(files []staged) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	n := journal.Record{Staged: fileRecords(files), Made: pl.takenOverDirs(files)}
+	n := journal.Record{Staged: fileRecords(files)}
 	renames := slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" })
 	var o journal.Outcome
 	if renames {
@@ -115,28 +115,6 @@ func (pl *placer) place(files []staged) error {
 		return pl.ledger.recordBy(pl.j.AppendUnsynced, n, o, files)
 	}
 	return pl.ledger.record(n, o, files)
-}
-
-// takenOverDirs returns the directories in which the mirror found its own files before it had written any, as in a copy from another
-// host. They become its own, and go with their last file as they do there. A directory with settings of its own stays. So does
-// any in ModePull, where it may belong to a package whose program does not start without it.
-func (pl *placer) takenOverDirs(files []staged) (dirs []string) {
-	if pl.o.swaps() || pl.o.Mode == ModePull {
-		return nil
-	}
-	seen := layout.NewSet(".")
-	for _, f := range files {
-		if f.temp != "" || isOwn(f.item) {
-			continue
-		}
-		for d := layout.Parent(f.item.Path); !seen[d]; d = layout.Parent(d) {
-			seen[d] = true
-			if !pl.j.MadeDir(d) && pl.dir.files().IsPlainDir(d) {
-				dirs = append(dirs, d)
-			}
-		}
-	}
-	return dirs
 }
 
 func fileRecords(files []staged) []journal.File {

@@ -78,10 +78,10 @@ func (pl *placer) removeIdleDirs(never []string) error {
 	return pl.ledger.record(journal.Record{}, o, nil)
 }
 
-// idleAbove returns the directories above what is gone in which nothing is wanted any more. In ModeBoth directories are
-// shared as files are, even if others made them; otherwise those that the mirror made.
+// idleAbove returns the directories above what is gone in which nothing is wanted any more, if the mirror has made them. Others may
+// belong to a package whose program does not run without them.
 func (pl *placer) idleAbove(gone []string) layout.Set {
-	mayGo := func(d string) bool { return !pl.desired.IsDir(d) && (pl.o.Mode == ModeBoth || pl.j.MadeDir(d)) }
+	mayGo := func(d string) bool { return !pl.desired.IsDir(d) && pl.j.MadeDir(d) }
 	idle := layout.Set{}
 	for _, p := range gone {
 		for d := layout.Parent(p); d != "." && mayGo(d); d = layout.Parent(d) {
