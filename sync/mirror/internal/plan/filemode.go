@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"io/fs"
 	"time"
 
@@ -15,8 +16,28 @@ func (i *Item) chmodded() bool {
 	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
 }
 
+// othersRead is the permission bit that a private file lacks.
+const othersRead = 0o004
+
+// storedPrivate reports whether the value keeps other users from reading its files, whatever the settings of their mirrors.
+func (i *Item) storedPrivate() bool {
+	return i.Desired.SourceMode != 0 && i.Desired.SourceMode&othersRead == 0
+}
+
+// IsPublic reports whether there is a file, and neither its mode nor that of its value keeps other users from reading it.
+func (i *Item) IsPublic() bool {
+	return i.OnDisk.Kind == Regular && i.OnDisk.Mode&othersRead != 0 && !i.storedPrivate()
+}
+
+// wouldBeExposed reports whether other hosts would let everybody read a private file. A file that has only got its mode from this
+// mirror's settings is no reason for a write.
+func (i *Item) wouldBeExposed() bool {
+	changed := !i.HasDesired || !i.OnDisk.SameAsBase || i.chmodded()
+	return changed && i.OnDisk.Mode&othersRead == 0 && !i.storedPrivate()
+}
+
 // NewMode returns the mode to publish with the file. 0 means that the path keeps its mode, or gets the usual mode if it is new. With
-// preserve, any mode that a user chose is published. Otherwise only a stricter mode is: a key must not become readable on other hosts.
+// preserve, any mode that a user chose is published. Otherwise only a private or stricter mode is: a key must not become readable on other hosts.
 func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	old := i.Desired.Mode
 	if !i.HasDesired {
@@ -27,7 +48,11 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
 	chosen := i.chmodded() && !i.OnDisk.EditTime().After(time.UnixMilli(i.Base.Version.HLC.Milli()))
 	switch {
-	case i.OnDisk.Mode == old, i.OnDisk.Forced.Valid:
+	case i.OnDisk.Forced.Valid:
+		return 0
+	case i.wouldBeExposed():
+		return uint16(cmp.Or(i.OnDisk.Mode, 0o400)) // a value cannot have the mode 0000
+	case i.OnDisk.Mode == old:
 		return 0
 	case preserve && chosen, !preserve && stricter(i.OnDisk.Mode, old):
 		return uint16(i.OnDisk.Mode)
