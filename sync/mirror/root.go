@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
@@ -79,7 +80,7 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 func (m *Mirror) lacksFilesAmong(entries []fs.DirEntry) bool {
 	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		switch name := e.Name(); {
-		case name == layout.Marker, name == m.o.File:
+		case name == layout.Marker, name == m.o.File, name == filter.OnlyName(m.o.Include):
 			return true
 		case m.o.Value, strings.HasPrefix(name, layout.SharedPrefix):
 			return false
