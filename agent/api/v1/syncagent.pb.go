@@ -3377,7 +3377,7 @@ type StatusResponse struct {
 	NotSynced bool `protobuf:"varint,40,opt,name=not_synced,json=notSynced,proto3" json:"not_synced,omitempty"`
 	// For people: what a new agent waits for, or that a founder has met nobody. Empty after the first sync with another host.
 	Joining []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
-	// Reminders that are no fault of this host, such as an invitation that ends soon. Their field `since` is not set.
+	// Reminders that are no fault of this host, such as an invitation that ends soon, or a conflict. Their field `since` is not set.
 	Notices       []*Alarm `protobuf:"bytes,42,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9475,7 +9475,9 @@ type MirrorPreparation struct {
 	Fill []string `protobuf:"bytes,1,rep,name=fill,proto3" json:"fill,omitempty"`
 	// In place of that, and answered at once: values with a TTL that a template has listed, and the store does not list any more. Which
 	// of them stay in the list? At most 1000.
-	Missing       []*ListedValue `protobuf:"bytes,30,rep,name=missing,proto3" json:"missing,omitempty"`
+	Missing []*ListedValue `protobuf:"bytes,30,rep,name=missing,proto3" json:"missing,omitempty"`
+	// In place of these, and answered at once. Agents before 0.4.0 refuse it.
+	Conflicts     *ConflictQuestion `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9524,6 +9526,244 @@ func (x *MirrorPreparation) GetMissing() []*ListedValue {
 	return nil
 }
 
+func (x *MirrorPreparation) GetConflicts() *ConflictQuestion {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+// What a mirror in mode both tells its agent. With neither list, it asks for the conflicts that the store has noticed.
+type ConflictQuestion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Prefix  string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Include []string               `protobuf:"bytes,2,rep,name=include,proto3" json:"include,omitempty"`
+	Exclude []string               `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
+	// With local changes that are not published yet. Which of them count, and are new? At most 250.
+	Found []*Conflict `protobuf:"bytes,4,rep,name=found,proto3" json:"found,omitempty"`
+	// The mirror has saved these losers, and the agent is to report them. At most 250.
+	Saved         []*Conflict `protobuf:"bytes,5,rep,name=saved,proto3" json:"saved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConflictQuestion) Reset() {
+	*x = ConflictQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConflictQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConflictQuestion) ProtoMessage() {}
+
+func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
+func (*ConflictQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+}
+
+func (x *ConflictQuestion) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ConflictQuestion) GetInclude() []string {
+	if x != nil {
+		return x.Include
+	}
+	return nil
+}
+
+func (x *ConflictQuestion) GetExclude() []string {
+	if x != nil {
+		return x.Exclude
+	}
+	return nil
+}
+
+func (x *ConflictQuestion) GetFound() []*Conflict {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *ConflictQuestion) GetSaved() []*Conflict {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+type ConflictAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mirror is to save these losers.
+	Open          []*Conflict `protobuf:"bytes,1,rep,name=open,proto3" json:"open,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConflictAnswer) Reset() {
+	*x = ConflictAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConflictAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConflictAnswer) ProtoMessage() {}
+
+func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
+func (*ConflictAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *ConflictAnswer) GetOpen() []*Conflict {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+// Two changes of a path, of which the winner was made without knowing the loser.
+type Conflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The version of the other host's change.
+	Other string `protobuf:"bytes,2,opt,name=other,proto3" json:"other,omitempty"`
+	// The loser is a change of this host.
+	OwnLost bool `protobuf:"varint,3,opt,name=own_lost,json=ownLost,proto3" json:"own_lost,omitempty"`
+	// 0: an edit lost to an edit; 1: an edit to a removal; 2: a removal to an edit.
+	Kind uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The name of the other host.
+	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	// The loser's content is not on this host.
+	Elsewhere bool `protobuf:"varint,6,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
+	// The path of its conflict copy, or the file in the mirror's state directory that has it.
+	Copy          string `protobuf:"bytes,7,opt,name=copy,proto3" json:"copy,omitempty"`
+	Kept          string `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Conflict) Reset() {
+	*x = Conflict{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Conflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Conflict) ProtoMessage() {}
+
+func (x *Conflict) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
+func (*Conflict) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *Conflict) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Conflict) GetOther() string {
+	if x != nil {
+		return x.Other
+	}
+	return ""
+}
+
+func (x *Conflict) GetOwnLost() bool {
+	if x != nil {
+		return x.OwnLost
+	}
+	return false
+}
+
+func (x *Conflict) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Conflict) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Conflict) GetElsewhere() bool {
+	if x != nil {
+		return x.Elsewhere
+	}
+	return false
+}
+
+func (x *Conflict) GetCopy() string {
+	if x != nil {
+		return x.Copy
+	}
+	return ""
+}
+
+func (x *Conflict) GetKept() string {
+	if x != nil {
+		return x.Kept
+	}
+	return ""
+}
+
 // ListedValue is a value with a TTL in a list of a template.
 type ListedValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9541,7 +9781,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9553,7 +9793,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9566,7 +9806,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -9622,7 +9862,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9634,7 +9874,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9647,7 +9887,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -9702,7 +9942,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9714,7 +9954,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9727,7 +9967,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -9781,6 +10021,8 @@ type ReportMirrorResponse struct {
 	BehindKnown bool            `protobuf:"varint,7,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
 	// To prepare with missing: those that have expired and stay. The template asks again.
 	Kept []*ListedValue `protobuf:"bytes,30,rep,name=kept,proto3" json:"kept,omitempty"`
+	// To prepare with conflicts.
+	Conflicts *ConflictAnswer `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// As turn, for the values in waiting_aside.
 	TurnAside *MirrorTurn `protobuf:"bytes,40,opt,name=turn_aside,json=turnAside,proto3" json:"turn_aside,omitempty"`
 	// Values that turn_aside has held, and that may wait for a turn again. See mirror.Mirror.LiftHolds.
@@ -9791,7 +10033,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9803,7 +10045,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9816,7 +10058,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -9875,6 +10117,13 @@ func (x *ReportMirrorResponse) GetKept() []*ListedValue {
 	return nil
 }
 
+func (x *ReportMirrorResponse) GetConflicts() *ConflictAnswer {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
 func (x *ReportMirrorResponse) GetTurnAside() *MirrorTurn {
 	if x != nil {
 		return x.TurnAside
@@ -9904,7 +10153,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9916,7 +10165,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9929,7 +10178,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -9977,7 +10226,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9989,7 +10238,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10002,7 +10251,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -10069,7 +10318,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10330,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10343,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -10160,7 +10409,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10172,7 +10421,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10185,7 +10434,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -10301,7 +10550,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10313,7 +10562,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10326,7 +10575,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 type WaitingResponse struct {
@@ -10339,7 +10588,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10351,7 +10600,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10364,7 +10613,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10389,7 +10638,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10401,7 +10650,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10414,7 +10663,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -10455,7 +10704,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10716,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10531,7 +10780,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +10792,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11437,10 +11686,28 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\\\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x9a\x01\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\x123\n" +
-	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\"\x8a\x01\n" +
+	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\x12<\n" +
+	"\tconflicts\x18\x1f \x01(\v2\x1e.syncagent.v1.ConflictQuestionR\tconflicts\"\xba\x01\n" +
+	"\x10ConflictQuestion\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
+	"\ainclude\x18\x02 \x03(\tR\ainclude\x12\x18\n" +
+	"\aexclude\x18\x03 \x03(\tR\aexclude\x12,\n" +
+	"\x05found\x18\x04 \x03(\v2\x16.syncagent.v1.ConflictR\x05found\x12,\n" +
+	"\x05saved\x18\x05 \x03(\v2\x16.syncagent.v1.ConflictR\x05saved\"<\n" +
+	"\x0eConflictAnswer\x12*\n" +
+	"\x04open\x18\x01 \x03(\v2\x16.syncagent.v1.ConflictR\x04open\"\xbd\x01\n" +
+	"\bConflict\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05other\x18\x02 \x01(\tR\x05other\x12\x19\n" +
+	"\bown_lost\x18\x03 \x01(\bR\aownLost\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\rR\x04kind\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\x12\x1c\n" +
+	"\telsewhere\x18\x06 \x01(\bR\telsewhere\x12\x12\n" +
+	"\x04copy\x18\a \x01(\tR\x04copy\x12\x12\n" +
+	"\x04kept\x18\b \x01(\tR\x04kept\"\x8a\x01\n" +
 	"\vListedValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1d\n" +
@@ -11461,7 +11728,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
-	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xe7\x03\n" +
+	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xa3\x04\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -11471,7 +11738,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"catchingUp\x122\n" +
 	"\x06behind\x18\x06 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
 	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\x12-\n" +
-	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\x127\n" +
+	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\x12:\n" +
+	"\tconflicts\x18\x1f \x01(\v2\x1c.syncagent.v1.ConflictAnswerR\tconflicts\x127\n" +
 	"\n" +
 	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
 	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\x97\x01\n" +
@@ -11634,7 +11902,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -11761,31 +12029,34 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*MirrorState)(nil),                // 122: syncagent.v1.MirrorState
 	(*MirrorFault)(nil),                // 123: syncagent.v1.MirrorFault
 	(*MirrorPreparation)(nil),          // 124: syncagent.v1.MirrorPreparation
-	(*ListedValue)(nil),                // 125: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 126: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 127: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 128: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 129: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 130: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 131: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 132: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 133: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 134: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 135: syncagent.v1.WaitingHost
-	nil,                                // 136: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 137: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 138: syncagent.v1.KnownResponse.Answer
-	nil,                                // 139: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 140: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 141: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 142: google.protobuf.MethodOptions
+	(*ConflictQuestion)(nil),           // 125: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 126: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 127: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 128: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 129: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 130: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 131: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 132: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 133: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 134: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 135: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 136: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 137: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 138: syncagent.v1.WaitingHost
+	nil,                                // 139: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 140: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 141: syncagent.v1.KnownResponse.Answer
+	nil,                                // 142: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 143: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 144: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 145: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	140, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	140, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	140, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	141, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	143, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	143, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	143, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	144, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -11794,14 +12065,14 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	103, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	136, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	137, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	138, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	141, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	139, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	140, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	141, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	144, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	141, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	144, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	108, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -11819,21 +12090,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	140, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	143, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	140, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	143, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	141, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	140, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	144, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	143, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	140, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	143, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	99,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	98,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	94,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -11845,7 +12116,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	98,  // 61: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	12,  // 62: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	12,  // 63: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	140, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	143, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	102, // 65: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	12,  // 66: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	106, // 67: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -11855,144 +12126,149 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	33,  // 71: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	108, // 72: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	12,  // 73: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	141, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	144, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	113, // 75: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 76: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	114, // 77: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 78: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	140, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	143, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	53,  // 80: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	135, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	138, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	119, // 82: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	118, // 83: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	115, // 84: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	139, // 85: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	140, // 86: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	126, // 87: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	142, // 85: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	143, // 86: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	129, // 87: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	117, // 88: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	10,  // 89: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	120, // 90: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	126, // 91: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	129, // 91: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	55,  // 92: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	57,  // 93: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	132, // 94: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	130, // 95: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	126, // 96: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	126, // 97: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	135, // 94: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	133, // 95: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	129, // 96: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	129, // 97: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
 	124, // 98: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	126, // 99: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	129, // 99: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
 	122, // 100: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
 	123, // 101: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
 	56,  // 102: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
 	56,  // 103: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	126, // 104: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	126, // 105: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	125, // 106: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	126, // 107: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	131, // 108: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	129, // 109: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	127, // 110: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	126, // 111: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	125, // 112: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	127, // 113: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	126, // 114: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 115: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 116: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	103, // 117: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 118: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 119: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	135, // 120: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	140, // 121: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 122: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	140, // 123: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	140, // 124: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	142, // 125: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 126: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 127: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 128: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 129: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 130: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 131: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 132: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 133: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 134: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 135: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 136: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 137: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 138: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	107, // 139: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	109, // 140: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 141: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 142: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 143: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 144: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 145: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 146: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 147: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 148: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 149: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	104, // 150: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 151: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 152: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 153: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 154: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	121, // 155: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 156: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 157: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 158: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	111, // 159: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	133, // 160: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 161: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 162: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 163: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 164: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 165: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	100, // 166: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 167: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 168: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 169: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 170: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 171: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 172: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 173: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 174: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 175: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 176: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 177: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 178: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 179: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	110, // 180: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 181: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 182: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 183: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 184: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 185: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 186: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 187: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 188: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 189: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	105, // 190: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 191: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 192: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 193: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 194: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	128, // 195: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 196: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 197: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 198: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	112, // 199: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	134, // 200: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 201: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 202: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 203: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 204: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 205: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	101, // 206: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	167, // [167:207] is the sub-list for method output_type
-	127, // [127:167] is the sub-list for method input_type
-	126, // [126:127] is the sub-list for extension type_name
-	125, // [125:126] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	129, // 104: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	129, // 105: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	128, // 106: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	125, // 107: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	127, // 108: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	127, // 109: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	127, // 110: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	129, // 111: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	134, // 112: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	132, // 113: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	130, // 114: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	129, // 115: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	128, // 116: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	126, // 117: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	130, // 118: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	129, // 119: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 120: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 121: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	103, // 122: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 123: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 124: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	138, // 125: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	143, // 126: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 127: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	143, // 128: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	143, // 129: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	145, // 130: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 131: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 132: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 133: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 134: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 135: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 136: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 137: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 138: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 139: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 140: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 141: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 142: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 143: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	107, // 144: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	109, // 145: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 146: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 147: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 148: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 149: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 150: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 151: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 152: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 153: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 154: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	104, // 155: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 156: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 157: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 158: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 159: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	121, // 160: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 161: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 162: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 163: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	111, // 164: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	136, // 165: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 166: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 167: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 168: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 169: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 170: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	100, // 171: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 172: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 173: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 174: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 175: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 176: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 177: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 178: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 179: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 180: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 181: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 182: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 183: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 184: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	110, // 185: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 186: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 187: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 188: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 189: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 190: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 191: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 192: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 193: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 194: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	105, // 195: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 196: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 197: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 198: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 199: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	131, // 200: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 201: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 202: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 203: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	112, // 204: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	137, // 205: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 206: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 207: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 208: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 209: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 210: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	101, // 211: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	172, // [172:212] is the sub-list for method output_type
+	132, // [132:172] is the sub-list for method input_type
+	131, // [131:132] is the sub-list for extension type_name
+	130, // [130:131] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -12021,7 +12297,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   129,
+			NumMessages:   132,
 			NumExtensions: 1,
 			NumServices:   9,
 		},
