@@ -116,6 +116,8 @@ type Loop struct {
 	Made     atomic.Int64  // bytes of own blocks; compaction resets it
 	kept     keptSet       // see Keep
 
+	shared atomic.Pointer[[]record.Tag] // see NoteLateBelow
+
 	// The end of the change feed, for all goroutines.
 	Recent      feed.Recent
 	Subscribers feed.Subscribers

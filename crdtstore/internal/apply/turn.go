@@ -61,6 +61,7 @@ type Turn struct {
 	bulk     bool            // entries that are taken now go into the segment
 	out      []record.Outgoing
 
+	madeAfter int64    // see schema.MadeAfter; 0: not read yet
 	overtaken chain.ID // the running chain, if a mark of another store replaces it in this turn
 
 	refusal error  // what the caller of a task is told; the turn stands
@@ -303,7 +304,11 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 		}
 		p.insert(s)
 		if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
-			continue // not stored, since its author may not write there; a later policy can make it a want
+			// Its entry is not stored; a later policy can make it a want, as when the admission of its author follows.
+			if err := t.noteLate(p, s); err != nil {
+				return err
+			}
+			continue
 		}
 		e := entries[s.Entry]
 		if e == nil {
@@ -313,6 +318,9 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 			if err := t.deliver(p, s, e); err != nil {
 				return err
 			}
+		}
+		if err := t.noteLate(p, s); err != nil {
+			return err
 		}
 		if !s.Holds() && s.State != view.Void && t.policy.MayRead(t.loop.Self, s.Tags) {
 			lacks = i

@@ -35,6 +35,7 @@ var (
 	PolicyMarkKey = []byte("mp") // a hash of the policies by which the rows are judged, or being judged
 	SleepKey      = []byte("mw") // for how long the agent was off last, and when it woke
 	SyncedKey     = []byte("my") // when the store had its first complete sync after it was made, or after the agent was off
+	ReturnedKey   = []byte("mr") // optional: the date of the newest own write that came back from other agents, see MadeAfter
 	ScrubKey      = []byte("mx") // nothing: rewrite the store at the next start
 )
 
@@ -80,6 +81,11 @@ func SlotKey(path record.Tag, v record.Version) []byte {
 
 // HiddenKey names row r: the agent time at which this agent stopped showing a version whose entry it still holds. The row is optional.
 func HiddenKey(path record.Tag, v record.Version) []byte { return v.Append(Key('r', path[:])) }
+
+// LateKey names row d: the agent time at which a version arrived below one of this agent. The row is optional.
+func LateKey(path string, v record.Version) []byte {
+	return v.Append(Key('d', []byte(path), []byte{0}))
+}
 
 // UnreadyPrefix begins the keys of rows u.
 const UnreadyPrefix = 'u'
