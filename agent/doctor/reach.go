@@ -83,8 +83,9 @@ func peerOf(target string) string {
 
 var errNoHandshake = errors.New("the port is open, but no agent completes a handshake there")
 
-const mtuHint = "if an agent is running there, the network drops large packets: lower the MTU of the interface, " +
-	"or set net.ipv4.tcp_mtu_probing=1 on both hosts"
+// handshakeHint names both causes of errNoHandshake, since a paused agent does not say why it refuses.
+const handshakeHint = "run syncagent status there: a paused agent refuses connections until syncagent peers resume; " +
+	"if it runs and is not paused, the network drops large packets: lower the MTU of the interface, or set net.ipv4.tcp_mtu_probing=1 on both hosts"
 
 // greet makes a handshake at an address that answers, because any program can take a connection. id may be empty.
 func (d *diagnosis) greet(ctx context.Context, network, at, id string) reached {
@@ -126,12 +127,12 @@ func (d *diagnosis) reached(target string, results []reached) {
 		d.warn("bootstrap", "let UDP to that port through firewalls, or leave it: agents use it only where TCP does not pass", "%s answers by %s only (%s)",
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	case len(answers) > 0 && errors.Is(results[0].err, errNoHandshake): // the port is open, so no firewall is to blame
-		unreachable("bootstrap", mtuHint, "%s answers by %s only (%s)", target, strings.Join(answers, " and "), strings.Join(faults, "; "))
+		unreachable("bootstrap", handshakeHint, "%s answers by %s only (%s)", target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	case len(answers) > 0:
 		unreachable("bootstrap", "let TCP to that port through firewalls: an address without a peer ID is asked by TCP who it is", "%s answers by %s only (%s)",
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	case errors.Is(results[0].err, errNoHandshake):
-		unreachable("bootstrap", mtuHint, "%s does not answer (%s)", target, strings.Join(faults, "; "))
+		unreachable("bootstrap", handshakeHint, "%s does not answer (%s)", target, strings.Join(faults, "; "))
 	default:
 		unreachable("bootstrap", "is an agent running there, is the name right, does a firewall let TCP and UDP through?", "%s does not answer (%s)",
 			target, strings.Join(faults, "; "))

@@ -104,7 +104,7 @@ func TestDoctorExchange(t *testing.T) {
 }
 
 // Where large packets vanish the port answers, but no handshake ends. A firewall is then the wrong thing to look at.
-func TestAnOpenPortWithoutAHandshakeLeadsToTheMTU(t *testing.T) {
+func TestAnOpenPortWithoutAHandshakeLeadsToAPauseOrTheMTU(t *testing.T) {
 	d := diagnosis{identify: func(context.Context, string, string) (record.PublicKey, error) {
 		return record.PublicKey{}, context.DeadlineExceeded
 	}}
@@ -112,7 +112,7 @@ func TestAnOpenPortWithoutAHandshakeLeadsToTheMTU(t *testing.T) {
 	d.reached("web1:7424", []reached{byTCP})
 	d.reached("web1:7424", []reached{byTCP, {network: "udp"}}) // the packets of QUIC are small enough
 	for _, f := range d.findings {
-		if f.Severity != SeverityFail || !strings.Contains(f.Hint, "MTU") {
+		if f.Severity != SeverityFail || !strings.Contains(f.Hint, "MTU") || !strings.Contains(f.Hint, "peers resume") {
 			t.Errorf("%+v", f)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
+	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -54,12 +55,17 @@ var stateProblems = map[string]struct{ text, hint string }{
 	"behind": {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
 }
 
+// hiddenMessage comes before the advice for an alarm whose message the viewer may not see, because that advice may refer to it.
+const hiddenMessage = "for the message, run syncagent hosts -l, or syncagent status on that host"
+
 // cases returns the problems of a host.
 func (p *pageHost) cases() (all []pageCase) {
 	for _, a := range p.alarms {
 		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", hint: a.GetHint()}
 		if a.GetMessage() == "" {
 			c.Subject = a.GetSubject()
+			c.Text = alarmcode.Of(a.GetCode()).Means
+			c.hint = strings.TrimSuffix(hiddenMessage+"; then: "+c.hint, "; then: ")
 		} else {
 			c.Text = strings.TrimPrefix(a.GetSubject()+": "+a.GetMessage(), ": ")
 		}

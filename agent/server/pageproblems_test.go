@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/internal/fake"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // pageOf returns the page of host 0, which is connected to host 1 only. Each word is the state of a host, or its alarm as code:message.
@@ -85,5 +86,18 @@ func TestStatusOfASiteThatIsCutOff(t *testing.T) {
 	s := publicStatus(startServerWith(t, func(o *Options) { o.Peers = &cutOffNetwork{} }).service.status())
 	if len(s.GetAlarms()) > 0 || !strings.Contains(shownPage(t, s, false), "may be cut off: hub:7424 does not answer") {
 		t.Error(s)
+	}
+}
+
+func TestPageExplainsAnAlarmWhoseMessageItHides(t *testing.T) {
+	hidden := pageOf("ok mirror-held:").Problems[0]
+	if hidden.Text != alarmcode.Of(alarmcode.MirrorHeld).Means || !strings.Contains(hidden.Hint, "syncagent hosts -l") {
+		t.Errorf("without a message: %+v", hidden)
+	}
+	if unknown := pageOf("ok of-a-later-release:").Problems[0]; !strings.Contains(unknown.Hint, "syncagent hosts -l") {
+		t.Errorf("with an unknown code: %+v", unknown)
+	}
+	if shown := pageOf("ok mirror-held:why").Problems[0]; shown.Text != "why" || shown.Hint != "" {
+		t.Errorf("with a message: %+v", shown)
 	}
 }
