@@ -43,7 +43,7 @@ func runLog(ctx context.Context, env *cli.Env, _ []string) error {
 	}, []string{"SERIAL", "TAKEN", "HASH", "SIGNED BY", "REVOKES", ""}, func(t *apiv1.PolicyText) []string {
 		state, taken := "", "-"
 		if t.GetTaken() != nil {
-			taken = t.GetTaken().AsTime().Local().Format(time.DateTime)
+			taken = env.FormatTime(t.GetTaken().AsTime())
 		}
 		switch {
 		case t.GetInForce():

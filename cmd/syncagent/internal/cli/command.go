@@ -71,6 +71,9 @@ func unknownCommand(cmd *cobra.Command, words []string) (f *api.Error, like bool
 	if typesetFlag(word) {
 		return f.WithHint(typesetHint), false
 	}
+	if hint := habitHint(cmd, word); hint != "" && !cmd.HasParent() {
+		return f.WithHint("%s", hint), true
+	}
 	var names []string
 	near, below := "", "" // below: a command of a command
 	for _, sub := range cmd.Commands() {
@@ -153,7 +156,7 @@ func Args(limit int, names ...string) cobra.PositionalArgs {
 
 // flagFailure explains a flag that cannot be parsed. For commands that take a value it quotes nothing: what looks like a flag
 // may be a key or a password.
-func flagFailure(cmd *cobra.Command, err error) error {
+func (env *Env) flagFailure(cmd *cobra.Command, err error) error {
 	if f, like := unknownCommand(cmd, cmd.Flags().Args()); like { // the flag is one of that command
 		return f
 	}
@@ -178,7 +181,16 @@ func flagFailure(cmd *cobra.Command, err error) error {
 		f = Usagef("unknown flag").WithHint("%s", dashHint(cmd)) // also for a switch with a value: -q=...
 	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok || unknown.GetSpecifiedShortnames() != "" {
+	if !ok {
+		return f
+	}
+	if hint := flagHabitHint(cmd, unknown, env.args); hint != "" {
+		if secret { // the word may still be a value
+			hint += "\n" + dashHint(cmd)
+		}
+		return f.WithHint("%s", hint)
+	}
+	if unknown.GetSpecifiedShortnames() != "" {
 		return f
 	}
 	var names []string

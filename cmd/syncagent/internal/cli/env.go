@@ -26,6 +26,7 @@ type Env struct {
 	Verbose    bool          // --verbose
 	Timeout    time.Duration // --timeout; 0: the default of each request
 
+	args            []string       // the command line, without the name of the program
 	client          *client.Client // set by the first call of Agent
 	dialed          bool           // Dial was called
 	given, givenOwn []string       // the flags on the command line: all, and those that are not global

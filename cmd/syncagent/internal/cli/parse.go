@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -54,9 +55,20 @@ func ParseLifetime(what, s string, now time.Time) (time.Duration, error) {
 
 // parseTime reads a point in time, for all commands. Without a zone it is local time, and without a date it is today.
 func parseTime(s string, now time.Time) (t time.Time, ok bool) {
+	return parseLayouts(s, now, slices.Concat(withZone, withoutZone))
+}
+
+// These are the layouts of a point in time.
+var (
+	withZone    = []string{time.RFC3339, "2006-01-02T15:04Z07:00"}
+	withoutZone = []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
+)
+
+// parseLayouts is parseTime for some of the layouts.
+func parseLayouts(s string, now time.Time, layouts []string) (t time.Time, ok bool) {
 	today := now.In(time.Local).Format(time.DateOnly)
 	for _, text := range []string{strings.Replace(s, " ", "T", 1), today + "T" + s} {
-		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		for _, layout := range layouts {
 			if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
 				return t, true
 			}

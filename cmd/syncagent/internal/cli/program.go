@@ -31,6 +31,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 
 	env := NewEnv(ctx, stdin, stdout, stderr)
 	env.Program = p
+	env.args = args
 	defer env.flushLog()
 	root := env.newRoot()
 	root.SetArgs(args)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 )
@@ -48,7 +49,7 @@ as requested, 8 some of many failed, 9 a value has not arrived on this host, 130
 	f.BoolVarP(&env.Quiet, "quiet", "q", false, "print only results, warnings and errors")
 	f.BoolVarP(&env.Verbose, "verbose", "v", false, "print more details")
 	DurationVar(f, &env.Timeout, "timeout", "give up after `D` (default 30s for short requests, none for streams)")
-	root.SetFlagErrorFunc(flagFailure)
+	root.SetFlagErrorFunc(env.flagFailure)
 	env.Program.AddCommands(env, root)
 	env.deriveArguments(root)
 	whole := root.HelpFunc()
@@ -134,5 +135,6 @@ func (env *Env) prepare(cmd *cobra.Command, words []string) error {
 	if env.Timeout < 0 {
 		return Usagef("--timeout %s: it cannot be negative", env.Timeout)
 	}
+	env.noteZones(cmd, time.Now())
 	return nil
 }

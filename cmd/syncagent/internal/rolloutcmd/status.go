@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +44,7 @@ func runStatus(ctx context.Context, env *cli.Env, args []string) error {
 }
 
 func printRollout(env *cli.Env, s *rollout.Status, hosts []string) {
-	seen := s.Seen.Local().Format(time.DateTime)
+	seen := env.FormatTime(s.Seen)
 	if s.Ended() {
 		fmt.Fprintf(env.Stdout, "%s, %s by %s\n", outcome(s), seen, s.Host)
 		return

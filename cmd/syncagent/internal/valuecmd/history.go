@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,22 @@ type versionJSON struct {
 type historyOptions struct {
 	limit        int
 	values, long bool
+	since        string
+	from         time.Time // what since stands for; zero: no limit
+}
+
+// tooOld reports whether --since leaves a version out.
+func (o historyOptions) tooOld(e *apiv1.Entry) bool {
+	written, err := record.ParseHLC(e.GetHlc())
+	return err == nil && written.Time().Before(o.from)
+}
+
+// dropOld removes the versions that --since leaves out from the history of a path.
+func (o historyOptions) dropOld(r *apiv1.HistoryResponse) {
+	if slices.ContainsFunc(r.GetEntries(), o.tooOld) {
+		r.Entries = slices.DeleteFunc(r.Entries, o.tooOld)
+		r.More = false
+	}
 }
 
 // History returns the command `syncagent history`.
@@ -41,6 +58,9 @@ write.
 For a prefix, list who last wrote or deleted each path below it, and when. If PREFIX is a path
 itself, end it with a slash.
 
+With --since, list every known version from that time on, also for a prefix. TIME is an age such
+as 1h, a time of today such as 10:30, or one such as 2026-12-18T10:30:00Z.
+
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
 value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
 "syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
@@ -51,6 +71,7 @@ its second.
 		RunE: cli.RunWith(env, runHistory, &o),
 	}
 	cmd.Flags().IntVarP(&o.limit, "limit", "n", 100, "list at most `N` versions, up to 1000")
+	cmd.Flags().StringVar(&o.since, "since", "", "list all versions since `TIME`, a time or an age")
 	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "on a terminal, print the versions in full")
 	cmd.Flags().BoolVar(&o.values, "values", false, "also print the values")
 	return cmd
@@ -63,6 +84,12 @@ func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptio
 	}
 	if o.limit < 1 || o.limit > 1000 {
 		return cli.Usagef("--limit %d: want 1 to 1000", o.limit)
+	}
+	if o.since != "" {
+		o.from, err = cli.ParseMoment("--since", o.since, time.Now())
+		if err != nil {
+			return err
+		}
 	}
 	if path == "/" || strings.HasSuffix(args[0], "/") {
 		return historyBelow(ctx, env, path, nil, o)
@@ -79,11 +106,13 @@ func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptio
 	if err != nil {
 		return err
 	}
+	o.dropOld(r)
 	printHistory(env, r, o.long || !env.Stdout.IsTerminal(), o.values)
 	return nil
 }
 
-// historyBelow lists the last change of each path at and below a prefix, the latest first. It returns none if there are none.
+// historyBelow lists the last change of each path at and below a prefix, the latest first, or with --since all changes.
+// It returns none if there are none.
 func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, o historyOptions) error {
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
@@ -91,17 +120,17 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	defer bar.End()
 	var changes []*apiv1.Entry // the latest, and at most as many older ones
 	total := 0
-	latest := func() {
-		slices.SortStableFunc(changes, func(a, b *apiv1.Entry) int { return cmp.Compare(b.GetVersion(), a.GetVersion()) })
-		changes = changes[:min(o.limit, len(changes))]
-	}
 	for _, deleted := range []bool{false, true} {
 		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: deleted, Values: o.values && !deleted}, func(e *apiv1.Entry) error {
-			total++
 			bar.Step()
+			none = nil
+			if o.tooOld(e) {
+				return nil
+			}
+			total++
 			changes = append(changes, e)
 			if len(changes) >= 2*o.limit+1000 {
-				latest()
+				changes = latestVersions(changes, o.limit)
 			}
 			return nil
 		})
@@ -112,7 +141,15 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	if total == 0 {
 		return none
 	}
-	latest()
+	changes = latestVersions(changes, o.limit)
+	more := false
+	if o.since != "" {
+		var err error
+		changes, more, err = versionsSince(ctx, env, changes, o)
+		if err != nil {
+			return err
+		}
+	}
 	bar.End()
 	env.Ignored("the list of a prefix has no versions", "long")
 	timeOf := cli.TimesOf(changes)
@@ -123,8 +160,34 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	})
 	if total > o.limit {
 		env.Note("%d more paths changed earlier; use --limit to list more", total-o.limit)
+	} else if more {
+		env.Note(olderVersions)
 	}
 	return nil
+}
+
+const olderVersions = "there are older versions; use --limit to list more"
+
+// latestVersions sorts versions, the latest first, and returns at most limit.
+func latestVersions(versions []*apiv1.Entry, limit int) []*apiv1.Entry {
+	slices.SortStableFunc(versions, func(a, b *apiv1.Entry) int { return cmp.Compare(b.GetVersion(), a.GetVersion()) })
+	return versions[:min(limit, len(versions))]
+}
+
+// versionsSince returns the latest versions of the paths that have these last changes, and whether the limit has left some out.
+// The N latest versions of a prefix belong to its N latest paths, so the limit also bounds the requests.
+func versionsSince(ctx context.Context, env *cli.Env, last []*apiv1.Entry, o historyOptions) (versions []*apiv1.Entry, more bool, err error) {
+	for _, e := range last {
+		r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: e.GetPath(), Limit: int32(o.limit), Values: o.values})
+		if err != nil {
+			return nil, false, err
+		}
+		o.dropOld(r)
+		versions = append(versions, r.GetEntries()...)
+		more = more || r.GetMore() || len(versions) > o.limit
+		versions = latestVersions(versions, o.limit)
+	}
+	return versions, more, nil
 }
 
 // withValue adds the column of --values to the row of an entry, or with nil to the head.
@@ -159,6 +222,6 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long, values bool) {
 		env.Note("a version has not arrived yet: it comes when a host that has it is connected")
 	}
 	if r.GetMore() {
-		env.Note("there are older versions; use --limit to list more")
+		env.Note(olderVersions)
 	}
 }
