@@ -34,6 +34,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
@@ -178,7 +179,7 @@ func (r *running) open() error {
 	a, c := r.agent, &r.config
 	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 		return &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("make data_dir: %v", err), Err: err,
-			Hint: "the agent's user must be able to write " + filepath.Dir(c.DataDir)}
+			Hint: "the agent's user must be able to write " + filepath.Dir(c.DataDir) + "; or set data_dir to another directory"}
 	}
 	r.renewals = renewal.Open(c.DataDir, a.log)
 	r.rollouts = staging.OpenTaken(c.DataDir)
@@ -270,9 +271,13 @@ func (r *running) openStore() error {
 func (r *running) openNode() error {
 	a, c := r.agent, &r.config
 	p2p.SetLibraryLog(host.LibraryLog(a.log.With("part", "libp2p").Handler()))
+	addresses, err := peeraddr.ResolveListen(c.Listen...)
+	if err != nil {
+		return api.Errorf(api.CodeBadConfig, "%w", err).WithHint("set listen to an IP address of this host, or to 0.0.0.0:7424")
+	}
 	o := p2p.Options{
 		Key: a.key, Network: a.network, Name: c.AgentName(), Version: a.options.Version,
-		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, PeersFile: c.PeersFile(),
+		Listen: addresses, Announce: c.Announce, Bootstrap: c.Bootstrap, PeersFile: c.PeersFile(),
 		PeerBytes: int64(c.Limits.PeerBytes), FirstSync: r.firstSync,
 		Log: a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.SetOfNetwork,
 		// Members ask while Run serves, when mirrors is set.
@@ -291,7 +296,6 @@ func (r *running) openNode() error {
 	if a.options.Network != nil {
 		a.options.Network(&o)
 	}
-	var err error
 	r.node, err = p2p.New(o)
 	if err != nil {
 		return openError(err, c)

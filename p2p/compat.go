@@ -43,7 +43,10 @@ func CheckAnnounce(s string) error { return peeraddr.CheckAnnounce(s) }
 func CheckHost(s string) error { return peeraddr.CheckHost(s) }
 
 // CheckListen returns an error unless s can be listened on.
-func CheckListen(s string) error { return peeraddr.CheckListen(s) }
+func CheckListen(s string) error {
+	_, err := peeraddr.ParseListen(s)
+	return err
+}
 
 // Reachable returns the addresses at which others reach an agent of this host that listens on these.
 func Reachable(listen []string) []string { return peeraddr.Reachable(listen) }

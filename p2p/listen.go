@@ -35,13 +35,15 @@ func (n *Node) listen(addrs []ma.Multiaddr) error {
 			foreign = append(foreign, a.String())
 		case errors.Is(err, errNoAddress):
 			n.absent = append(n.absent, a)
-		default:
+		case errors.Is(err, ErrPortInUse):
 			return err
+		default:
+			return fmt.Errorf("%w; change the setting listen", err)
 		}
 		missing = append(missing, err)
 	}
 	if len(missing) > 0 && len(missing) == len(addrs) {
-		return errors.Join(missing...)
+		return fmt.Errorf("%w; set listen to an address of this host", errors.Join(missing...))
 	}
 	if len(foreign) > 0 {
 		n.log.Info("addresses passed over: "+errNoFamily.Error(), "listen", foreign)

@@ -170,7 +170,7 @@ func (c *Config) check(k *check) {
 func (c *Config) checkTrust(k *check) {
 	if c.Network != "" {
 		if _, err := record.ParseNetworkID(c.Network); err != nil {
-			k.add("network", "%v", err)
+			k.add("network", "%v; leave it out, and `syncagent init` or `syncagent join` fills it in", err)
 		}
 		if len(c.Admins) == 0 {
 			k.add("admins", "missing: a network needs at least one admin key")
@@ -197,7 +197,7 @@ func (c *Config) checkAddresses(k *check) {
 	}
 	for i, a := range c.Listen {
 		if err := peeraddr.CheckListen(a); err != nil {
-			k.add(fmt.Sprintf("listen[%d]", i), "want /ip4/ADDRESS/tcp/PORT or /ip4/ADDRESS/udp/PORT/quic-v1 (or ip6), not %q", a)
+			k.add(fmt.Sprintf("listen[%d]", i), "want HOST:PORT such as 0.0.0.0:7424, /ip4/ADDRESS/tcp/PORT or /ip4/ADDRESS/udp/PORT/quic-v1 (or ip6), not %q", a)
 		}
 	}
 	for i, a := range c.Announce {
@@ -299,8 +299,10 @@ func (c *Config) MissingParts() (parts []string) {
 			parts = append(parts, err.Error())
 		}
 	}
-	for i, a := range c.Listen { // Check has seen them: /ip4/ADDRESS/...
-		add(missingAddress(fmt.Sprintf("listen[%d]", i), strings.Split(a, "/")[2]))
+	for i, a := range c.Listen {
+		if resolved, err := peeraddr.ResolveListen(a); err == nil { // Obstacles has the error
+			add(missingAddress(fmt.Sprintf("listen[%d]", i), strings.Split(resolved[0], "/")[2])) // Check has seen it: /ip4/ADDRESS/...
+		}
 	}
 	for _, l := range []struct{ key, address string }{{"api.http", c.API.HTTP}, {"api.tls.listen", c.API.TLS.Listen}} {
 		host, _, _ := net.SplitHostPort(l.address) // Check has seen it, too

@@ -52,7 +52,8 @@ type Config struct {
 	// Trust exactly the keys in `admins`, even if they have handed the network over to others.
 	AdminsFixed bool `yaml:"admins_fixed" newer:"true"`
 
-	// Where to listen for other agents, as multiaddresses. TCP and QUIC (UDP) may share a port number.
+	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. A name stands for one of its
+	// addresses, and many hosts resolve their own name to loopback, so prefer 0.0.0.0:7424 or an IP address.
 	Listen []string `yaml:"listen" default:"/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"`
 
 	// Addresses at which others reach this agent. Only needed behind NAT and in containers.

@@ -76,7 +76,7 @@ bootstrap: ["db1:99999"]
 		`19 faults`,
 		`[1:7] name: want 1 to 63 letters`,
 		`[3:1] unknown field "listn" (did you mean "listen"?)`,
-		`[4:10] listen[0]: want /ip4/ADDRESS/tcp/PORT`,
+		`[4:10] listen[0]: want HOST:PORT`,
 		`[6:9] api.http: want ADDRESS:PORT`,
 		`[7:16] api.socket_mode: want permission bits such as 0640, not "0999"`,
 		`[8:3] field "http" is here twice`,

@@ -166,9 +166,7 @@ func read(file string, text []byte, lookup func(string) (string, bool), override
 			r.override(s, "flag for "+s.key, value)
 		}
 	}
-	for i, address := range r.config.Bootstrap {
-		r.config.Bootstrap[i] = peeraddr.WithPort(address)
-	}
+	r.config.addPorts()
 	if file != "" {
 		absolute, err := filepath.Abs(file)
 		if err != nil {
@@ -180,6 +178,15 @@ func read(file string, text []byte, lookup func(string) (string, bool), override
 	}
 	r.check(fromFile)
 	return r
+}
+
+// addPorts gives the default port to the hosts in listen and bootstrap that have none.
+func (c *Config) addPorts() {
+	for _, list := range [][]string{c.Listen, c.Bootstrap} {
+		for i, address := range list {
+			list[i] = peeraddr.WithPort(address)
+		}
+	}
 }
 
 func (r *reader) override(s setting, source, text string) {

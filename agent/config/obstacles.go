@@ -19,13 +19,14 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/peeraddr"
 )
 
 // Obstacles lists what would keep the agent of this host from starting or from being admitted, although the settings are valid. It looks
 // at the files of the host, changes nothing, and asks no other host. What the caller may not read is named as unknown.
 func (c *Config) Obstacles(now time.Time) (found []string) {
 	if c.Network == "" {
-		return []string{"it names no network: an agent cannot start with it"}
+		return []string{"it names no network: an agent cannot start with it before `syncagent init` or `syncagent join TOKEN`"}
 	}
 	add := func(err error) {
 		if err != nil {
@@ -85,18 +86,27 @@ func (c *Config) checkSocketPlace() error {
 
 // checkListen returns why the agent could not listen. It passes over an address that this host lacks, as long as there is another.
 func (c *Config) checkListen() error {
-	lacking, agentMayRun := 0, c.agentMayRun()
+	agentMayRun := c.agentMayRun()
+	hasOne := false
 	for i, a := range c.Listen {
-		key, words := fmt.Sprintf("listen[%d]", i), strings.Split(a, "/") // Check has seen it: /ip4/ADDRESS/tcp/PORT
-		transport := words[3] + strings.TrimPrefix(words[1], "ip")
-		switch {
-		case missingAddress(key, words[2]) != nil:
-			lacking++
-		case !agentMayRun && portInUse(transport, net.JoinHostPort(words[2], words[4])):
-			return fmt.Errorf("%s: another process has the port of %s: stop it, or choose another port", key, a)
+		key := fmt.Sprintf("listen[%d]", i)
+		resolved, err := peeraddr.ResolveListen(a)
+		if err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		for _, address := range resolved {
+			words := strings.Split(address, "/") // Check has seen it: /ip4/ADDRESS/tcp/PORT
+			if missingAddress(key, words[2]) != nil {
+				continue
+			}
+			hasOne = true
+			transport := words[3] + strings.TrimPrefix(words[1], "ip")
+			if !agentMayRun && portInUse(transport, net.JoinHostPort(words[2], words[4])) {
+				return fmt.Errorf("%s: another process has the port of %s: stop it, or choose another port", key, a)
+			}
 		}
 	}
-	if lacking > 0 && lacking == len(c.Listen) {
+	if !hasOne && len(c.Listen) > 0 {
 		return errors.New("listen: this host has none of the addresses")
 	}
 	return nil

@@ -79,9 +79,11 @@ func (c *Config) Reload(from *Config) (applied, waiting []string) {
 	for i, s := range c.settings() {
 		next := given[i].value
 		empty := s.value.Kind() == reflect.Slice && s.value.Len() == 0 && next.Len() == 0 // nil or not
+		reloads := s.tag.Get("reload") == "true" && !(tlsWaits && strings.HasPrefix(s.key, "api.tls."))
+		retired := s.key == "first_policy" && from.FirstPolicy == "" // only a start without a store reads it
 		switch {
 		case empty || reflect.DeepEqual(s.value.Interface(), next.Interface()):
-		case s.tag.Get("reload") == "true" && !(tlsWaits && strings.HasPrefix(s.key, "api.tls.")):
+		case reloads || retired:
 			applied = append(applied, s.key)
 			s.value.Set(next)
 		default:

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"encoding"
 	"fmt"
-	"os"
 	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/configs"
 )
@@ -55,42 +53,6 @@ func (c Config) Render() []byte {
 		out.WriteString(line)
 	}
 	return out.Bytes()
-}
-
-// setupLines matches the lines of the settings that `syncagent init` and `syncagent join` decide.
-var setupLines = regexp.MustCompile(`(?m)^(name|network|admins|listen|bootstrap):.*$`)
-
-// Change returns the text of a file from which old was read, with these settings in place of its own where `syncagent init` and `syncagent
-// join` decide them. All else in it stays. The text is nil if nothing changes. If the result would not read as expected, the error says
-// which lines to write.
-func (c Config) Change(old Config) (text []byte, err error) {
-	text, err = readFile(c.File)
-	if err != nil {
-		return nil, err
-	}
-	before, after := setupLines.FindAll(old.Render(), -1), setupLines.FindAll(c.Render(), -1)
-	var lines, keys []string
-	for i, line := range after {
-		if old.Network != "" && bytes.Equal(line, before[i]) { // on a host without a network, old may have them from the environment
-			continue
-		}
-		key, _, _ := strings.Cut(string(line), ":")
-		lines, keys = append(lines, string(line)), append(keys, key)
-		if place := regexp.MustCompile(`(?m)^` + key + `:.*$`); place.Match(text) {
-			text = place.ReplaceAllLiteral(text, line)
-		} else {
-			text = fmt.Appendf(bytes.TrimRight(text, "\n"), "\n%s\n", line)
-		}
-	}
-	if len(lines) == 0 {
-		return nil, nil
-	}
-	got := read(c.File, text, os.LookupEnv, nil)
-	if len(got.faults.Errors()) > 0 || !slices.EqualFunc(setupLines.FindAll(got.config.Render(), -1), after, bytes.Equal) {
-		return nil, api.Errorf(api.CodeBadConfig, "cannot change %s in %s", strings.Join(keys, ", "), c.File).
-			WithHint("edit the file so that it has these lines, then run this command again:\n%s", strings.Join(lines, "\n"))
-	}
-	return text, nil
 }
 
 // yaml returns what stands behind the colon of a setting. Of mirrors and the like it has the settings that are not zero.

@@ -124,8 +124,13 @@ func (r *reader) mapping(n ast.Node, s setting) {
 	}
 }
 
-// likeBootstrap are the names that other programs and our own flags have for the setting bootstrap.
-var likeBootstrap = []string{"peers", "peer", "seeds", "join", "retry_join", "members", "hosts", "nodes", "servers"}
+// These are the names that other programs and our own flags have for settings at the top of the file, and for the policy.
+var (
+	likeBootstrap = []string{"peers", "peer", "seeds", "join", "retry_join", "members", "hosts", "nodes", "servers", "bootstrap_peers"}
+	likeListen    = []string{"port", "bind", "bind_addr", "address", "addr", "listen_addr", "listen_address"}
+	likePolicy    = []string{"acl", "acls", "acl_file", "policy", "policy_file", "rules", "permissions"}
+	belowAPI      = []string{"socket", "socket_mode", "socket_group", "http", "tls"}
+)
 
 // unknown reports a key that v does not have, with what to write instead.
 func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
@@ -138,8 +143,17 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 		instead = of.instead(name)
 	}
 	near := usertext.Nearest(name, names)
-	if slices.Contains(names, "bootstrap") && slices.Contains(likeBootstrap, name) {
-		near = "bootstrap"
+	if slices.Contains(names, "bootstrap") {
+		switch inAPI := strings.TrimPrefix(name, "api."); {
+		case slices.Contains(likeBootstrap, name):
+			near = "bootstrap"
+		case slices.Contains(likeListen, name):
+			near = "listen"
+		case slices.Contains(likePolicy, name):
+			instead = "the policy is not a setting; once the agent runs, edit the output of `syncagent acl show`, and run `syncagent acl apply FILE`"
+		case slices.Contains(belowAPI, inAPI):
+			instead = "write it as `api: {" + inAPI + ": ...}`"
+		}
 	}
 	if secret.CheckFileName(name) != nil {
 		name = hidden

@@ -1,7 +1,7 @@
 // Package peeraddr parses and checks the addresses of agents: those to listen on, to announce, and to dial first.
 //
-// It looks up no names and opens no connections. Expand and Reachable ask the kernel for the addresses of this host; nothing
-// else blocks.
+// ResolveListen and Reachable look up the names in listen addresses. Expand and Reachable ask the kernel for the addresses of
+// this host. Nothing else blocks.
 package peeraddr
 
 import (
@@ -144,12 +144,6 @@ func CheckBootstrap(s string) error {
 // CheckAnnounce returns the error of ParseAnnounce.
 func CheckAnnounce(s string) error {
 	_, err := ParseAnnounce(s)
-	return err
-}
-
-// CheckListen returns the error of ParseListen.
-func CheckListen(s string) error {
-	_, err := ParseListen(s)
 	return err
 }
 

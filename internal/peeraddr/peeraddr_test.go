@@ -20,7 +20,7 @@ func TestRefusedAddresses(t *testing.T) {
 		}
 	}
 	for _, s := range []string{"", "host:1", "/dns4/x/tcp/1", "/ip4/0.0.0.0/udp/1", "/ip4/0.0.0.0/tcp/1/ws"} {
-		if err := CheckListen(s); err == nil {
+		if _, err := ParseListen(s); err == nil {
 			t.Errorf("listen address %q is accepted", s)
 		}
 	}

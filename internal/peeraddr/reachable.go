@@ -35,7 +35,8 @@ func Expand(listen []ma.Multiaddr) []ma.Multiaddr {
 // Reachable is Expand for the texts of a configuration. It leaves out invalid addresses.
 func Reachable(listen []string) (out []string) {
 	var addrs []ma.Multiaddr
-	for _, s := range listen {
+	resolved, _ := ResolveListen(listen...) // no agent starts with a name that has no address
+	for _, s := range resolved {
 		if a, err := ParseListen(s); err == nil {
 			addrs = append(addrs, a)
 		}

@@ -1,6 +1,11 @@
 package hosts
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"syncagent/internal/shell"
+)
 
 // certificate makes the directory new-certificate for web1, with a name to tell it by.
 func certificate(name string) string {
@@ -51,5 +56,26 @@ func TestQuickStart(t *testing.T) {
 		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
 		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
 		example{begins: "syncagent acl show", on: "web1", then: "web2: ! syncagent put /demo/greeting no\nweb1: syncagent put /demo/greeting yes"},
+		example{
+			begins: "listen:", on: "web1 web2", saveAs: "/home/ann/.config/syncagent/syncagent.yaml",
+			before: "web1: " + onlyAnn + "\nweb2: " + onlyAnn,
+		},
+		example{begins: "web1$ syncagent init", adapt: asAnn},
+		example{begins: "web1$ syncagent acl show", adapt: asAnn, then: "web2: ! runuser -l ann -c 'syncagent put /app/motd no'"},
 	)
+}
+
+// onlyAnn ends the agent of a host, and adds a user with an empty configuration.
+const onlyAnn = "syncagent services remove web; " + lost +
+	"; useradd -m ann; runuser -l ann -c 'mkdir -p .config/syncagent; touch .config/syncagent/syncagent.yaml'"
+
+// asAnn lets that user type a console block. She waits for an agent that she starts in the background.
+func asAnn(block string) string {
+	return prompt.ReplaceAllStringFunc(block, func(line string) string {
+		name, command, _ := strings.Cut(line, "$ ")
+		if strings.HasSuffix(command, "&") {
+			command += " while kill -0 $! && ! syncagent peers; do sleep 0.2; done"
+		}
+		return name + "$ runuser -l ann -c " + shell.Quote(command)
+	})
 }

@@ -26,18 +26,18 @@ type Socket struct {
 func (s Socket) listen() (net.Listener, error) {
 	dir := filepath.Dir(s.Path)
 	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // the socket has its own mode; others may look it up
-		return nil, fmt.Errorf("make directory of socket: %w", err)
+		return nil, badPlace("make directory of socket", err)
 	}
 	if err := refuseLiveSocket(s.Path); err != nil {
 		return nil, err
 	}
 	temp := filepath.Join(dir, fmt.Sprintf(".s%d", os.Getpid()))
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("remove old socket: %w", err)
+		return nil, badPlace("remove old socket", err)
 	}
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: temp, Net: "unix"})
 	if err != nil {
-		return nil, fmt.Errorf("listen on %s: %w", s.Path, err)
+		return nil, badPlace("listen on "+s.Path, err)
 	}
 	l.SetUnlinkOnClose(false) // the name will be another one
 	if err := s.place(temp); err != nil {
@@ -48,6 +48,11 @@ func (s Socket) listen() (net.Listener, error) {
 		return nil, errors.Join(fmt.Errorf("listen on %s: %w", s.Path, err), l.Close())
 	}
 	return &socketListener{UnixListener: l, file: s.Path, info: info}, nil
+}
+
+// badPlace returns the error for a socket that cannot be made where the configuration wants it.
+func badPlace(step string, err error) error {
+	return fmt.Errorf("%s: %w; set api.socket to a path that the agent's user can write", step, err)
 }
 
 func (s Socket) place(temp string) error {
@@ -83,7 +88,7 @@ func refuseLiveSocket(file string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at socket: %w", err)
+		return badPlace("look at socket", err)
 	}
 	if info.Mode().Type() != fs.ModeSocket {
 		return &api.Error{Code: api.CodeInUse, Message: file + " exists and is not a socket", Hint: "remove it or change api.socket"}

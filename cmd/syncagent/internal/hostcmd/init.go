@@ -146,7 +146,8 @@ func found(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey, signed 
 		return nil, SignedToken{}, err
 	}
 	network := g.ID()
-	cfg.Network, cfg.Admins = network.String(), append(cfg.Admins, acl.PeerIDs(g.Admins)...)
+	cfg.Network = network.String()
+	pinAdmins(cfg, g.Admins)
 	admin := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: key}
 	token, err := admin.signToken(g, addresses, life)
 	return policy, token, err

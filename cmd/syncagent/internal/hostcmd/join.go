@@ -143,8 +143,8 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 			WithHint("`syncagent token` on the host with the admin key prints a new one; the clock of this host says %s", time.Now().UTC().Format(time.RFC3339))
 	}
 	cfg.Network = t.Network.String()
-	cfg.Admins = append(cfg.Admins, acl.PeerIDs(t.Admins)...)
-	cfg.Bootstrap = mergePeers(t.Bootstrap, peers)
+	pinAdmins(&cfg, t.Admins)
+	cfg.Bootstrap = mergePeers(slices.Concat(cfg.Bootstrap, t.Bootstrap), peers)
 	if faults := cfg.Check(); len(faults) > 0 {
 		return cli.Usagef("%s", faults[0])
 	}

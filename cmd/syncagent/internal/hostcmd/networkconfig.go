@@ -18,6 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/peeraddr"
 )
 
 // FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that
@@ -122,7 +123,8 @@ func configuredID(env *cli.Env, why error) (*apiv1.IDResponse, error) {
 		return nil, err
 	}
 	id := &apiv1.IDResponse{Name: configuredName(cfg, record.KeyOf(key)), PeerId: record.KeyOf(key).String()}
-	for _, a := range cfg.Listen {
+	listen, _ := peeraddr.ResolveListen(cfg.Listen...) // the identity is of use without addresses, too
+	for _, a := range listen {
 		id.Addrs = append(id.Addrs, strings.TrimSuffix(a, "/")+"/p2p/"+id.GetPeerId())
 	}
 	return id, nil

@@ -88,7 +88,7 @@ func listenAddresses(given []string, private bool) ([]string, error) {
 			return addresses, nil
 		}
 	}
-	place := regexp.MustCompile("(/tcp/|/udp/)" + replaced + "(/|$)")
+	place := regexp.MustCompile("(/tcp/|/udp/|^[^/]*:)" + replaced + "(/|$)")
 	if !slices.ContainsFunc(addresses, place.MatchString) {
 		return addresses, nil
 	}
@@ -106,7 +106,9 @@ func listenAddresses(given []string, private bool) ([]string, error) {
 // freeHTTP returns a free address for health and metrics, beside those on which the agent will listen.
 func freeHTTP(listen []string) (string, error) {
 	port, err := freePort(func(port int) bool {
-		taken := func(a string) bool { return slices.Contains(strings.Split(a, "/"), strconv.Itoa(port)) }
+		taken := func(a string) bool {
+			return slices.Contains(strings.Split(a, "/"), strconv.Itoa(port)) || strings.HasSuffix(a, ":"+strconv.Itoa(port))
+		}
 		return isFree(port) && !slices.ContainsFunc(listen, taken)
 	})
 	return fmt.Sprintf("127.0.0.1:%d", port), err

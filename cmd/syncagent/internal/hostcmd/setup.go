@@ -41,7 +41,7 @@ func (o *setupOptions) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", "", "put all files into `DIR` and use free ports (default: the standard directories of the system or user)")
 	f.StringVar(&o.name, "name", "", "`NAME` of this host in the policy (default: the host name)")
-	f.StringSliceVar(&o.listen, "listen", nil, "`MULTIADDR` on which to listen for other agents; port 0 picks a free one")
+	f.StringSliceVar(&o.listen, "listen", nil, "`ADDR` on which to listen for other agents, host:port or a multiaddress; port 0 picks a free one")
 	f.StringVar(&o.http, "http", "", "`HOST:PORT` of the status page, health and metrics (default 127.0.0.1:7425; with --dir, a free port)")
 	f.BoolVar(&o.services, "services", false, "start the agent, and run the services of this host's groups as root (see syncagent services apply)")
 }
@@ -173,6 +173,14 @@ func beginSetup(env *cli.Env, o setupOptions) (s setup, err error) {
 	if err != nil {
 		return s, err
 	}
+	if err := s.chooseOwnPlaces(env); err != nil {
+		return s, err
+	}
+	if s.old.File != "" { // a later refusal would leave the files of half a network
+		if _, err := s.cfg.Change(s.old); err != nil {
+			return s, err
+		}
+	}
 	s.leftovers, err = s.findLeftovers(s.cfg)
 	return s, err
 }
@@ -194,7 +202,7 @@ func (s *setup) newConfig(o setupOptions) (config.Config, error) {
 		return cfg, cli.Usagef("name of this host: %v", err).WithHint("choose one with --name")
 	}
 	var err error
-	cfg.Listen, err = listenAddresses(o.listen, s.private)
+	cfg.Listen, err = listenAddresses(trimPeers(o.listen), s.private)
 	if err != nil {
 		return cfg, err
 	}
@@ -214,6 +222,8 @@ func (s *setup) newConfig(o setupOptions) (config.Config, error) {
 	return cfg, nil
 }
 
+const hintDataDir = "run this as root, or set data_dir in %s to a directory that you may write to"
+
 // makeFiles makes the folders that are missing, and returns the identity of the host.
 func (s *setup) makeFiles() (ed25519.PrivateKey, error) {
 	if err := os.MkdirAll(filepath.Dir(s.file), 0o755); err != nil {
@@ -221,6 +231,9 @@ func (s *setup) makeFiles() (ed25519.PrivateKey, error) {
 	}
 	data := s.dataFolder(s.cfg.DataDir)
 	if err := os.MkdirAll(data, 0o700); err != nil {
+		if s.old.File != "" {
+			return nil, cli.CreateFailure("directory", data, err).WithHint(hintDataDir, s.file)
+		}
 		return nil, setupFailure("directory", data, err)
 	}
 	return loadOrCreateKey(s.cfg.IdentityFile())
@@ -251,6 +264,8 @@ func (l layout) findLeftovers(cfg config.Config) (*leftovers, error) {
 	for _, file := range []string{cfg.TokenFile(), cfg.PolicyFile(), store} {
 		if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {
 			continue
+		} else if err != nil && file == store {
+			return nil, cli.ReadFailure("file", file, err).WithHint(hintDataDir, l.file)
 		} else if err != nil {
 			return nil, cli.ReadFailure("file", file, err)
 		}
@@ -274,6 +289,10 @@ func (l layout) findLeftovers(cfg config.Config) (*leftovers, error) {
 
 // refuseInit explains how a host recovers that lost only its configuration.
 func (r *leftovers) refuseInit(l layout, name string) *api.Error {
+	if filepath.Base(r.file) == "policy.txt" && r.network == (record.NetworkID{}) && r.data == "" {
+		return api.Errorf("has_network", "%s is no signed policy, and init would replace it", r.file).
+			WithHint("rename it; once the agent runs, add its rules to the output of `syncagent acl show`, and run `syncagent acl apply FILE`")
+	}
 	of := "a network"
 	if r.network != (record.NetworkID{}) {
 		of = "network " + r.network.String()
@@ -288,6 +307,15 @@ func (r *leftovers) refuseInit(l layout, name string) *api.Error {
 	}
 	return f.WithHint("`syncagent join \"$(cat %s)\"%s%s` writes a new configuration and keeps keys, policy and data\n"+
 		"for another network, choose another directory with --dir", shell.Quote(r.file), name, l.quotedFlag())
+}
+
+// pinAdmins adds admin keys to those that a configuration has already.
+func pinAdmins(cfg *config.Config, admins []record.PublicKey) {
+	for _, id := range acl.PeerIDs(admins) {
+		if !slices.Contains(cfg.Admins, id) {
+			cfg.Admins = append(cfg.Admins, id)
+		}
+	}
 }
 
 // saveConfig writes the configuration that init or join made. Old is what was there, without a File if that is nothing: of an existing

@@ -1,0 +1,70 @@
+package config
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestChangeTakesAnyStyle(t *testing.T) {
+	for name, c := range map[string]struct{ text, stays string }{
+		"empty":           {"", ""},
+		"only a comment":  {"# mine", "# mine\n"},
+		"block lists":     {"bootstrap:\n  - a:1\n  # spare\n  - b\nlisten:\n- web1 # mine\n", "  # spare\nlisten:\n- web1 # mine\n"},
+		"list over lines": {"bootstrap: [\n  a:1,\n  b\n]\n\n# mine\nlog: {level: warn}", "\n\n# mine\n"},
+		"quoted keys":     {"\"name\" : x\n'bootstrap': a:1, b\n", ""},
+		"indented":        {"  name:\n    x\n  api:\n      http: ''\n", "      http: ''\n"},
+		"markers":         {"---\nname: x\n...\n", "\n...\n"},
+		"windows":         {"\ufeffname: x\r\nbootstrap:\r\n  - a:1\r\n", ""},
+		"empty values":    {"name:\napi:\nbootstrap: ~\n", ""},
+		"pasted below":    {"bootstrap: []\nname: x\nbootstrap:\n  - a:1\n", ""},
+		"folded":          {"name: >-\n  x\napi:\n  socket: /s\n  http: ''\n", "  http: ''\n"},
+		"script":          {"mirrors:\n- prefix: /a\n  dir: /a\n  on_change: |\n    name: é\n\n    # end\nbootstrap: [a]\n", "    # end\n"},
+		"flow section":    {"api: {http: '',\n  socket_mode: 0600}\nname: x\n", "0600"},
+		"flow":            {"{name: x, bootstrap: [a], mirrors: [{prefix: /a, dir: /a, on_change: 'echo ''a'''}]}", ""},
+		"json":            {"{\n\t\"name\": \"x\",\n\t\"api\": {\n\t\t\"http\": \"\"\n\t},\n\t\"mirrors\": [\n{\"prefix\": \"/a\",\n\"dir\": \"/a\"}]\n}", ""},
+		"empty json":      {"{}", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "syncagent.yaml")
+			load := func(text []byte) Config {
+				if err := os.WriteFile(file, text, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				loaded, err := Load(file, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return loaded
+			}
+			old := load([]byte(c.text))
+			if text, err := old.Change(old); text != nil || err != nil {
+				t.Errorf("equal settings give %q, %v", text, err)
+			}
+			want := old
+			want.Name = "web1"
+			want.Bootstrap = []string{"web2:7424"}
+			want.API.Socket = "/other.sock"
+			text, err := want.Change(old)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.Equal(load(text).Render(), want.Render()) || !strings.Contains(string(text), c.stays) || json.Valid(text) != json.Valid([]byte(c.text)) {
+				t.Errorf("the file became\n%s", text)
+			}
+		})
+	}
+}
+
+func TestRemovedFirstPolicyNeedsNoRestart(t *testing.T) {
+	with := Config{FirstPolicy: "text"}
+	if _, waiting := new(Config).Reload(&with); len(waiting) != 1 {
+		t.Errorf("after adding it, %q wait", waiting)
+	}
+	if applied, waiting := with.Reload(new(Config)); len(applied) != 1 || len(waiting) != 0 {
+		t.Errorf("after removing it, %q are applied and %q wait", applied, waiting)
+	}
+}
