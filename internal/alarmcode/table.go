@@ -141,7 +141,7 @@ var (
 	})
 	SyncStalled = define(Kind{
 		Code: "sync-stalled", Urgency: oldFiles,
-		Means: "this host lacks blocks or values, and nothing of them has arrived for 30 seconds",
+		Means: "this host lacks blocks or values, and nothing of them has arrived for 30 seconds, or its syncs keep ending before they store anything",
 		Hint: "syncagent hosts shows whether the host that has them is away; syncagent doctor on this host finds a network that drops " +
 			"large packets",
 	})
