@@ -166,9 +166,10 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 		loaded = append(loaded, b.read("a"))
 		return b.read("a") == "good"
 	})
+	stepper := step.New(step.Options{Journal: b.at.j, Gate: step.NewGate(nil)})
 	rb := &rollback{
-		site: b.at, ledger: b.ledger, commands: run, stepper: step.New(step.Options{Journal: b.at.j}),
-		loader:   &loader{site: b.at, commands: run},
+		site: b.at, ledger: b.ledger, commands: run, stepper: stepper,
+		loader:   &loader{site: b.at, commands: run, backlog: &backlog{site: b.at, arrivals: &arrivals{}, stepper: stepper}},
 		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at}},
 	}
 	b.write("a", "good")
