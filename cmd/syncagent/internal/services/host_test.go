@@ -43,6 +43,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// fakeSystemctl keeps a log. It answers a question about a unit with the line in a file, see testHost.setUnit.
+const fakeSystemctl = `#!/bin/sh
+echo "$@" >>"$0.log"
+if [ -e "$0.$1.$2" ]; then read -r word <"$0.$1.$2"; echo "$word"; exit 3; fi
+`
+
 // testHost is a host that has opted in, with a systemctl that only keeps a log. It is also its own agent, and gives the verdicts of its units.
 type testHost struct {
 	t       *testing.T
@@ -65,7 +71,7 @@ func newHost(t *testing.T, invited string) *testHost {
 	})
 	LiveIn(h.dir)
 	unit.Files, grace, readTrial = h.dir, 0, h.verdict
-	must(t, os.WriteFile(h.dir+"/systemctl", []byte("#!/bin/sh\necho \"$@\" >>\"$0.log\"\n"), 0o700))
+	must(t, os.WriteFile(h.dir+"/systemctl", []byte(fakeSystemctl), 0o700))
 	t.Setenv("PATH", h.dir+":"+os.Getenv("PATH"))
 
 	h.cfg.File, h.cfg.Network, h.cfg.Admins = h.dir+"/syncagent.yaml", network.String(), []string{record.KeyOf(key("admin")).String()}

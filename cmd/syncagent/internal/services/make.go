@@ -14,8 +14,10 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/shell"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -175,7 +177,7 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 	return err
 }
 
-// withoutClashes leaves out the definitions that collide with what was set up by hand, and says which.
+// withoutClashes leaves out the definitions that collide with what was set up by hand or with a masked unit, and says which.
 func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Definition, clashes []string, err error) {
 	present, err := unit.ReadAll()
 	if err != nil {
@@ -198,7 +200,11 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 	for _, d := range all {
 		known := len(clashes)
 		for other, what := range byHand {
-			if collide(&d, &Definition{Service: other}, isFile) {
+			switch {
+			case other.Unit() == d.Unit() && wasOfGroup(&other):
+				clashes = append(clashes, fmt.Sprintf("%s no longer follows its group, as after `services disable`: "+
+					"to hand it back, run `syncagent services remove %s` there; its files stay", &d, shell.Quote(d.Name)))
+			case collide(&d, &Definition{Service: other}, isFile):
 				clashes = append(clashes, fmt.Sprintf("%s does not run: it clashes with %s", &d, what))
 			}
 		}
@@ -207,7 +213,14 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 		}
 	}
 	slices.Sort(clashes)
-	return rest, clashes, nil
+	rest, masked := h.withoutMasked(ctx, rest)
+	return rest, append(clashes, masked...), nil
+}
+
+// wasOfGroup reports whether the follower has made a service that now counts as made by hand.
+func wasOfGroup(s *unit.Service) bool {
+	state, err := s.StateDir()
+	return err == nil && record.Covers(StateDir, state)
 }
 
 // place returns where a destination that was set up by hand lies on this host.

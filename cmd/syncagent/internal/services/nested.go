@@ -75,8 +75,9 @@ func checkNested(all []Definition, isFile func(*Definition) bool) error {
 	for i := range all {
 		d := &all[i]
 		if outer := findBy(all, d.liesIn); outer != nil && !isFile(d) {
-			return fmt.Errorf("%s of %s and %s of %s have the same name or files: only a single file may lie in a mirrored directory, "+
+			err := fmt.Errorf("%s of %s and %s of %s have the same name or files: only a single file may lie in a mirrored directory, "+
 				"and %s is not one value on this host", outer, outer.group, d, d.group, d.From)
+			return culpritError{err, d}
 		}
 	}
 	return nil

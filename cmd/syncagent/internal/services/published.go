@@ -4,6 +4,7 @@ package services
 
 import (
 	"context"
+	"slices"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -20,7 +21,7 @@ type Copy struct {
 	Exists  bool      // or did
 	Newest  *Signed   // that a present admin has signed; nil: none
 	Hidden  bool      // a later write has replaced or deleted it
-	History []Version // all that a present admin has signed, the last write first
+	History []Version // all that a present or replaced admin has signed, the last write first: hosts still run those
 }
 
 // Version is a file with its version in the store.
@@ -35,14 +36,19 @@ func ReadCopy(ctx context.Context, env *cli.Env, group string, network record.Ne
 	if e := api.ErrorOf(err); e != nil && (e.Code == api.CodeNotFound || e.Code == api.CodeDenied) {
 		return c, nil
 	}
+	keys := admins.Keys()
+	for _, handover := range admins.Followed() {
+		keys = slices.Concat(keys, handover.From)
+	}
+	everAdmins := acl.Pin(network, keys)
 	for i, e := range r.GetEntries() {
 		c.Exists = true
 		s, invalid := ParseSigned(e.GetValue())
-		if invalid != nil || s.Verify(network, admins) != nil {
+		if invalid != nil || s.Verify(network, everAdmins) != nil {
 			continue
 		}
 		c.History = append(c.History, Version{s, e.GetVersion()})
-		if c.Newest == nil || s.Serial > c.Newest.Serial {
+		if admins.Has(s.Admin) && (c.Newest == nil || s.Serial > c.Newest.Serial) {
 			c.Newest, c.Hidden = s, i > 0
 		}
 	}

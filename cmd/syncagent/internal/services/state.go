@@ -59,6 +59,9 @@ type memory struct {
 	Trial    *trial       `json:"trial,omitempty"`    // nil: none is under way
 	// Refused is a change within the file in force that has failed its trial, after a clash had ended or the host had returned to a group.
 	Refused refusal `json:"refused_change,omitzero"`
+	Setback setback `json:"setback,omitzero"`
+	// Starting has the units that the follower has yet to start. After a crash they look as if the operator had stopped them.
+	Starting []string `json:"starting,omitempty"`
 
 	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
 }

@@ -20,7 +20,7 @@ import (
 //
 //  1. The memory records the trial.
 //  2. The old services stop. Each destination gets a savepoint, and what must not outlive an old service is removed.
-//  3. The new services start. Each tests its own settings and records a verdict, which prove.go reads.
+//  3. The new services start. Each tests its own settings and records a verdict, which prove.go reads. For retries, see retry.go.
 //  4. One write of the memory makes them the services of this host. After a refusal, undo.go restores the savepoints instead.
 //  5. The savepoints are removed.
 //
@@ -28,8 +28,9 @@ import (
 
 // trial is a change of services that is under way.
 type trial struct {
-	Old []Definition `json:"old,omitempty"` // that end, or change
-	New []Definition `json:"new,omitempty"`
+	Old    []Definition `json:"old,omitempty"` // that end, or change
+	New    []Definition `json:"new,omitempty"`
+	Frozen []Definition `json:"frozen,omitempty"` // those of Old that stay stopped if the trial is taken back
 	// Destinations have the savepoints, in the order in which they are made. The first of them are Released.
 	Destinations []string `json:"destinations"`
 	Released     []string `json:"released,omitempty"` // of earlier mirrors, whose marker or journal would halt a new one
@@ -87,18 +88,16 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		accept()
 		return nil
 	}
+	t.Frozen = slices.DeleteFunc(slices.Clone(t.Old), func(d Definition) bool { return !h.isFrozen(ctx, &d) })
 	h.Trial = t
 	if err := h.save(); err != nil {
 		h.Trial = nil
 		return err
 	}
 	excused := func(d *Definition) bool { return late && d.awaitsValues(ctx, h.env) }
-	err := h.replace(ctx, t, excused)
+	err := h.makeRoom(ctx, t, excused)
 	if err == nil {
-		err = prove(ctx, t.New, excused)
-	}
-	if err == nil {
-		err = checkNested(want, func(d *Definition) bool { return mirror.ClaimAt(d.To) != mirror.ClaimsDirectory })
+		err = h.startAndProve(ctx, t.New, want, excused)
 	}
 	if err != nil {
 		return errors.Join(err, h.endTrial(ctx))
@@ -136,8 +135,8 @@ func (m *memory) noteMirrored(released []string) {
 	}
 }
 
-// replace stops the old services and starts the new ones. An excused one runs its commands only when files change.
-func (h *host) replace(ctx context.Context, t *trial, excused func(*Definition) bool) error {
+// makeRoom stops the old services and prepares for the new ones. An excused one runs its commands only when files change.
+func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition) bool) error {
 	if err := removeUnits(ctx, t.Old); err != nil {
 		return err
 	}
@@ -155,11 +154,6 @@ func (h *host) replace(ctx context.Context, t *trial, excused func(*Definition) 
 	for _, destination := range t.Released {
 		if err := stateOf(destination).Release(rootOf(destination)); err != nil {
 			return hidden("the directory of an earlier mirror cannot be released", err)
-		}
-	}
-	for i := range t.New {
-		if err := h.makeUnit(ctx, &t.New[i], true); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -131,6 +131,14 @@ func TestHandoverEndsTheOldKey(t *testing.T) {
 	must(t, h.look())
 	h.wantUnits("a")
 	wantText(t, h.report().NotRun, "no admin any more")
+	h.setHistory(Sign(mirrorsFile("x"), network, 9, key("forger")).Encode(), signed(1<<60, "a"))
+	must(t, withHost(t.Context(), h.env, func(locked *host) error {
+		c, err := ReadCopy(t.Context(), h.env, "@web", network, locked.admins)
+		if c.Newest != nil || len(c.History) != 1 {
+			t.Errorf("the file of the old key must count for the plan, and for nothing else: %+v", c)
+		}
+		return err
+	}))
 
 	h.showPolicy(policyText(9, "group @web web1"), "admin") // the agent hides the handover
 	wantText(t, fmt.Sprint(h.take(signed(1<<61, "b"))), "not an admin key")

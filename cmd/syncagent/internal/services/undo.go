@@ -88,6 +88,20 @@ func (h *host) reload(ctx context.Context, old, refused *Definition) error {
 	return ctx.Err()
 }
 
+const timeoutFlag = "command-timeout"
+
+// timeout returns the time that each command of the service may take.
+func (d *Definition) timeout() time.Duration {
+	var timeout config.Duration
+	_ = timeout.UnmarshalText([]byte(d.Flags[timeoutFlag])) // zero without the flag
+	return cmp.Or(time.Duration(timeout), trigger.DefaultTimeout)
+}
+
+// hasCommands reports whether the service may restart an application.
+func (d *Definition) hasCommands() bool {
+	return d.Flags["on-change"] != "" || d.Flags["triggers-dir"] != ""
+}
+
 func (d *Definition) hasCommandsOf(other *Definition) bool {
 	return d.Flags["on-change"] == other.Flags["on-change"] && d.Flags["triggers-dir"] == other.Flags["triggers-dir"]
 }
@@ -103,9 +117,7 @@ func (d *Definition) runCommands(ctx context.Context) error {
 		o.Specs, _ = trigger.Load(dir) // the service reports the invalid ones
 	}
 	if command := d.Flags["on-change"]; command != "" {
-		var timeout config.Duration
-		_ = timeout.UnmarshalText([]byte(d.Flags["command-timeout"])) // zero without the flag
-		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: cmp.Or(time.Duration(timeout), trigger.DefaultTimeout)})
+		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: d.timeout()})
 	}
 	runner := trigger.New(o)
 	for _, s := range o.Specs {

@@ -42,7 +42,8 @@ func (m *memory) adoptUnits() error {
 }
 
 // makeUnits makes the units equal to the services of this host, which have had their trial. One that fails does not keep the others from
-// starting. With startAll it also starts unchanged ones, in case a crash came between their settings and their start.
+// starting. With startAll it also starts unchanged ones, in case a crash came between their settings and their start. It
+// starts none that the operator has frozen.
 func (h *host) makeUnits(ctx context.Context, startAll bool) (err error) {
 	for i := range h.Services {
 		err = errors.Join(err, h.makeUnit(ctx, &h.Services[i], startAll))
@@ -55,12 +56,57 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 	if err != nil {
 		return err
 	}
-	old, missing := os.ReadFile(d.File())
+	old, _ := os.ReadFile(d.File()) // a file that cannot be read is written again
 	changes := string(old) != text
 	if !changes && !start {
 		return nil
 	}
-	if changes && missing == nil { // a unit that runs must always have the settings of its file
+	if !h.isFrozen(ctx, d) {
+		return h.startUnit(ctx, d)
+	}
+	if err := h.writeSettings(ctx, d); err != nil {
+		return err
+	}
+	if h.Trial == nil || systemd.IsMasked(ctx, d.Unit()) {
+		return nil
+	}
+	_, err = systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", d.Unit()) // the trial may have disabled it
+	return errors.Join(err, h.noteStarting(d, false))
+}
+
+// startUnits starts services of a trial, up to the first that fails.
+func (h *host) startUnits(ctx context.Context, all []Definition) error {
+	for i := range all {
+		if err := h.startUnit(ctx, &all[i]); err != nil {
+			return culpritError{err, &all[i]}
+		}
+	}
+	return nil
+}
+
+// startUnit has a unit run with the settings of its definition.
+func (h *host) startUnit(ctx context.Context, d *Definition) error {
+	_ = h.noteStarting(d, true) // a full disk must not keep a service down; the next save reports it
+	if err := h.writeSettings(ctx, d); err != nil {
+		return err
+	}
+	_, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit())
+	owed := err != nil && (systemd.IsStopped(ctx, d.Unit()) || ctx.Err() != nil)
+	_ = h.noteStarting(d, owed) // the next save repeats it
+	if err != nil {
+		return hidden(fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err)
+	}
+	return nil
+}
+
+// writeSettings writes the file of a unit, if that differs. It stops the unit first: one that runs must have the settings of its file.
+func (h *host) writeSettings(ctx context.Context, d *Definition) error {
+	text, err := d.text()
+	old, missing := os.ReadFile(d.File())
+	if err != nil || string(old) == text {
+		return err
+	}
+	if missing == nil {
 		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
 			return err
 		}
@@ -68,15 +114,10 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 			return hidden(fmt.Sprintf("the journal of %s cannot be taken over", d), err)
 		}
 	}
-	if changes {
-		if err := atomicfile.Write(d.File(), []byte(text), 0o600); err != nil { // a command may hold a secret
-			return err
-		}
-		h.env.Note("%s starts with new settings", d.Unit())
+	if err := atomicfile.Write(d.File(), []byte(text), 0o600); err != nil { // a command may hold a secret
+		return err
 	}
-	if _, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit()); err != nil {
-		return hidden(fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err)
-	}
+	h.env.Note("%s has new settings", d.Unit())
 	return nil
 }
 

@@ -100,6 +100,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	running := askRunning(ctx, env, policy, before)
 	changes := showPlan(ctx, env, policy, groups, running, &file)
 	warnOfUnreadable(env, policy, &file)
+	warnOfStopped(ctx, env, running, &file)
 	if o.dryRun {
 		for _, rule := range rules {
 			env.Note("would add to the policy: %s", rule)

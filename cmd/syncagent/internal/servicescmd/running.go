@@ -1,6 +1,7 @@
 package servicescmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,6 +26,7 @@ func askRunning(ctx context.Context, env *cli.Env, policy *cli.Policy, p publish
 	r := runningFiles{newest: p.newest, hosts: services.HostsOf(policy), known: map[string]*services.Signed{}}
 	for _, group := range p.groups {
 		for _, file := range p.copies[group].History {
+			r.newest = cmp.Or(r.newest, file.Signed) // after a handover, no present admin has signed one yet
 			if !r.ask(ctx, env, group, file) {
 				break
 			}

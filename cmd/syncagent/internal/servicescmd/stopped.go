@@ -1,0 +1,52 @@
+package servicescmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+)
+
+// warnOfStopped names the services of a file that do not run on some hosts, and says whether the file starts them.
+func warnOfStopped(ctx context.Context, env *cli.Env, running runningFiles, file *services.File) {
+	question := &apiv1.HostsRequest{Timeout: durationpb.New(2 * time.Second)}
+	answer, _ := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, question) // without an answer, the hosts still have their alarms
+	stopped := map[string][]string{}
+	for _, h := range answer.GetHosts() {
+		stopped[h.GetPeerId()] = h.GetReport().GetStoppedServices()
+	}
+	staying, starting := map[string][]string{}, map[string][]string{} // hosts, by unit
+	for _, h := range running.hosts {
+		names := stopped[h.Key.String()]
+		if len(names) == 0 {
+			continue
+		}
+		old, _ := running.on(h).For(h.Alias, h.Groups) // after an error the host runs none of them
+		now, _ := file.For(h.Alias, h.Groups)          // CheckAgainst has seen it
+		for _, e := range editsOf(old, now) {
+			if e.old == nil || e.next == nil {
+				continue
+			}
+			unit := e.old.Unit()
+			switch {
+			case !slices.Contains(names, e.old.Name) && !slices.Contains(names, unit):
+			case e.title() == "":
+				staying[unit] = append(staying[unit], h.Alias)
+			default:
+				starting[unit] = append(starting[unit], h.Alias)
+			}
+		}
+	}
+	for _, unit := range slices.Sorted(maps.Keys(staying)) {
+		env.Warn("%s does not run on %s: if it was stopped or masked, it stays so until you start it there", unit, cli.Some(staying[unit]))
+	}
+	for _, unit := range slices.Sorted(maps.Keys(starting)) {
+		env.Warn("%s does not run on %s: its new definition starts it, unless it is masked", unit, cli.Some(starting[unit]))
+	}
+}
