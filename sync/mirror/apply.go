@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -27,6 +28,7 @@ type applier struct {
 	restorer    *restorer
 	rollback    *rollback
 	settings    *settingsTrial
+	lookout     *lookout
 	changing    func() // see arrivals.changing
 }
 
@@ -41,6 +43,9 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	}
 	if len(p.Changes()) > 0 && a.waves() { // without waves the change has just come, and follow has said so
 		a.o.Triggers.Changing(ctx)
+	}
+	if len(p.Changes()) > 0 {
+		a.lookout.pause()
 	}
 	if err := a.stepper.NoteAttempt(func() bool { return a.loader.isDown(ctx) }); err != nil {
 		return err
@@ -58,13 +63,25 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	if a.o.allOrNothing() {
 		apply = a.applyAllOrNothing
 	}
+	removals := p.Removals()
 	err = a.endStep(apply(ctx, p))
+	a.logForced(removals)
 	a.keeper.conclude(err == nil)
 	a.loader.stepEnded()
 	if err != nil {
 		return err
 	}
 	return a.keeper.restoreDisplaced()
+}
+
+// logForced names the files that have gone without a delete that commands could refuse.
+func (a *applier) logForced(removals []plan.Item) {
+	for _, i := range removals {
+		_, stays := a.j.Base(i.Path)
+		if why := a.stepper.WhyForced(i); why != "" && !stays {
+			a.o.Log.Info("a file was removed", "dir", a.o.Dir, "path", i.Path, "cause", why)
+		}
+	}
 }
 
 // endStep closes the change of the step that is under way, with the tests that it has passed. Err is what has ended the step, and is
@@ -75,6 +92,9 @@ func (a *applier) endStep(err error) error {
 		return err
 	}
 	a.settings.stepEnded(end)
+	if end.Tests.Has(progress.TestProbe) {
+		a.lookout.passed()
+	}
 	end.InTurn = a.stepper.InTurn() && !end.Undone
 	end.Incomplete = err != nil || a.todo.outdatedWrites() > 0 || a.stepper.Incomplete()
 	if t, ok := a.src.(Templated); ok {
@@ -174,6 +194,9 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 		for _, f := range files { // the old files may have been edited or touched during the check
 			a.placer.makeNewer(f)
 		}
+	}
+	if a.stepper.Forced() {
+		a.lookout.forced(visiblePaths(p, files))
 	}
 	show := a.placer.replace
 	if a.o.swaps() {

@@ -35,6 +35,9 @@ func (b *board) get() Status {
 	defer b.mu.Unlock()
 	s := b.status
 	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
+	if s.ProbeFails != "" {
+		s.Notes = append(s.Notes, s.ProbeFails)
+	}
 	if b.probing.Load() {
 		s.Notes = append(s.Notes, "the probe runs")
 	}

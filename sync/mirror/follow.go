@@ -119,6 +119,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if err := s.trySettings(ctx); err != nil {
 			return synced, err
 		}
+		if !s.settings.undecided() { // else their trial runs the probe
+			s.lookout.resume()
+		}
 		if s.todo.outdatedWrites() == 0 {
 			box.Placed()
 		}

@@ -97,13 +97,14 @@
 //	placer       stages, places and removes files and directories        place*.go, remove.go
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
+//	lookout      probes after forced steps; it outlasts the session      probe_forced.go
 //	restorer     saves the files before a trial, and puts them back      restore.go
 //	rollback     decides whether a change on trial stays                 rollback.go
 //	applier      carries out the plan of a step                          apply.go
 //
 // The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
 // and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
-// outlasts a session. Other goroutines use the board, the gate and the journal, which have their own locks.
+// outlasts a session. Other goroutines use the board, the gate, the lookout and the journal, which have their own locks.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
 // change stays. A swap replaces the live generation. A turn is a host's place in the waves.
@@ -186,6 +187,8 @@ type runState struct {
 	tooLarge map[string]refusedFile // by path
 	series   series
 	settings *settingsTrial // nil: they are not on trial
+	lookout  *lookout       // nil: there is no probe, or Run does not run
+	lost     lostFiles
 	commands commandLog
 	yields   int // probes in a row that gave way to a later change
 }
@@ -223,6 +226,8 @@ type Status struct {
 	Notes       []string  // what to know although nothing failed
 	LastChange  time.Time // when files last changed
 	LastCheck   time.Time // when everything was last compared
+	ProbeFails  string    // the one of Notes which says that the probe fails after a forced step; empty: it does not
+	KeepsVoid   bool      // LastError says that the file of a Composer has an expired or revoked value
 }
 
 // Problem is one path that cannot be mirrored, and why.
@@ -293,6 +298,9 @@ func (m *Mirror) Run(ctx context.Context) error {
 	m.begin(j)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = m.o.Triggers.Run(ctx, done) }) // it returns nil only
+	m.lookout = m.newLookout()
+	defer func() { m.lookout = nil }()
+	wg.Go(func() { m.lookout.run(ctx) })
 	for failures := 0; ctx.Err() == nil; {
 		synced, err := m.session(ctx, j)
 		if ctx.Err() != nil {

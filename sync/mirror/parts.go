@@ -53,6 +53,8 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	openFor := maxOpen
 	if use != forPreview {
 		s.series, s.settings, s.settleFor = &m.series, m.settings, m.settle
+		s.lookout = m.lookout
+		s.lost = &m.lost
 	}
 	if use == forOnce {
 		openFor = plan.MaxSettling
@@ -97,7 +99,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.applier = &applier{
 		site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps, stepper: s.stepper, checker: checks,
 		loader: s.loader, restorer: s.restorer, rollback: s.rollback, settings: settings, changing: s.arrivals.changing,
-		edits: s.edits,
+		edits: s.edits, lookout: s.lookout,
 	}
 	target.apply = s.applier.applyStep
 	return s

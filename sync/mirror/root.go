@@ -129,6 +129,9 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 		} else if m.o.canHoldBack() {
 			startOver = j.StartRefill
 		}
+		if !asked {
+			m.lost.remember(&m.o, j)
+		}
 		if err := startOver(); err != nil {
 			return nil, err
 		}

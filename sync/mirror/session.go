@@ -24,12 +24,14 @@ import (
 type session struct {
 	site
 
-	// These outlast the session. A preview has no series, settings and delay.
+	// These outlast the session. A preview has only the first three.
 	board     *board
 	gate      *step.Gate
 	wake      <-chan struct{} // receives when a caller wants a pass
 	series    *series
 	settings  *settingsTrial
+	lookout   *lookout
+	lost      *lostFiles
 	settleFor time.Duration // how long a local change must have been left alone
 
 	retired   bool            // there may be old generations to remove
@@ -239,11 +241,15 @@ func (s *session) pass(ctx context.Context) (err error) {
 		s.board.set(func(st *Status) { st.State = StateStarting })
 	}
 	again, err := s.stepper.EndPass()
+	if err == nil {
+		err = s.warnOfLost(ctx)
+	}
 	if again && err == nil {
 		return errStartAgain
 	}
-	s.report()
-	return err
+	void, unknown := s.describeVoid(ctx)
+	s.report(void)
+	return errors.Join(err, unknown)
 }
 
 // isBehindAfterProbe reports whether the next step of a pass would spend a probe on backends that have been replaced

@@ -148,8 +148,8 @@ func (s *session) pathFaults() map[string]pathFault {
 	return faults
 }
 
-// report brings the status up to date after a pass.
-func (s *session) report() {
+// report brings the status up to date after a pass. Void is the result of describeVoid.
+func (s *session) report(void string) {
 	found := s.todo.found()
 	now := s.stepper.Standing()
 	verdict := s.result()
@@ -176,6 +176,13 @@ func (s *session) report() {
 		state = StateStarting
 	}
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
+	keepsVoid := void != "" && why != ""
+	if keepsVoid {
+		why += "; " + void
+		for n := range problems { // there is only that file
+			problems[n].Reason += "; " + void
+		}
+	}
 	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", reasons)
 	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
 	if onlyWaits && !s.stepper.IsStopped() {
@@ -196,6 +203,7 @@ func (s *session) report() {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped = mainCause, stopped
+		st.KeepsVoid = keepsVoid
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {

@@ -54,6 +54,9 @@ func (s *Source) remembered() mirror.Values {
 	return s.memory.versions
 }
 
+// LastValues returns the values in the last text that could be rendered. Nobody may change the map.
+func (s *Source) LastValues() mirror.Values { return s.remembered() }
+
 // checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
 // remembers those that this one has.
 func (s *Source) checkMissing(ctx context.Context, used *Used) error {

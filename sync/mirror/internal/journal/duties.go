@@ -263,6 +263,7 @@ func (l *state) writeDuties(add func(Record)) {
 func (l *state) lost() *state {
 	next := l.onlyKept()
 	next.Fill, next.absent, next.good, next.rollouts = l.Fill, l.absent, maps.Clone(l.good), l.rollouts
+	next.Blind = l.Blind // no check runs for the refill
 	if l.Fill != Filled {
 		return next
 	}

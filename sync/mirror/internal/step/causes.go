@@ -37,6 +37,23 @@ type Lifetime struct {
 // void reports whether the version must not stay on any disk.
 func (c Cause) void() bool { return c == Expired || c == Revoked }
 
+// WhyForced returns why no command could keep a file that the step under way removes; empty if one could.
+func (s *Stepper) WhyForced(i plan.Item) string {
+	switch why := s.causes[i.Path]; {
+	case why == Expired:
+		return "its value has expired"
+	case why == Revoked:
+		return "its author was revoked, or may no longer write it"
+	case why == TakenBack:
+		return "its rollout was taken back"
+	case !s.step.forced:
+		return ""
+	case i.Base.Left != nil:
+		return "its change was rolled back"
+	}
+	return "an operator confirmed the change"
+}
+
 // Explain tells an item what FindCauses has found about it. The item has its Desired and its Base.
 func (s *Stepper) Explain(i *plan.Item) {
 	c := s.causes[i.Path]

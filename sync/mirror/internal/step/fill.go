@@ -17,6 +17,8 @@ import (
 //  2. the last good state that the journal has kept, if the mirror has waves or the source's state was refused;
 //  3. the state of the source.
 //
+// If commands refuse a refill with anything newer than the journal's state, the next session takes exactly that: see refill.go.
+//
 // For the first two the session is pinned: its desired files are that state, and it ends when the directory has them. The next
 // session finds the rest of the source as a change like any other. If the source lacks a version of the state, the mirror writes
 // nothing, and all of the source waits for its turn. It also writes nothing if a change was stopped and no host can say what it runs.
@@ -28,11 +30,18 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 	if !s.fills || s.o.Once || !s.o.Guarded {
 		return nil
 	}
+	refills := now.Fill == journal.Refill
+	if refills && s.o.Gate.refillRefused {
+		if back, err := s.goBack(ctx); back || err != nil {
+			return err
+		}
+	}
+	s.mayGoBack = refills && !s.o.Gate.refillRefused
 	if s.o.Waves && s.o.Running != nil {
 		resume := s.o.Work.Pause() // each host that is asked has a timeout
 		differs, known, err := s.o.Running(ctx)
 		resume()
-		if err != nil && now.Fill != journal.Refill {
+		if err != nil && !refills {
 			s.holdFill(err.Error())
 			s.now.Unsure = true
 			return ctx.Err()
@@ -41,10 +50,8 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 			return s.pinOthers(ctx, differs)
 		}
 	}
-	s.mayGoBack = now.Fill == journal.Refill
-	if s.mayGoBack && (s.o.Waves || now.Refuses()) {
-		s.mayGoBack = false
-		return s.pinOwn(ctx)
+	if refills && (s.o.Waves || now.Refuses()) {
+		return s.pinOwn(ctx, true)
 	}
 	return nil
 }
@@ -65,17 +72,21 @@ func (s *Stepper) pinOthers(ctx context.Context, differs map[string]record.Versi
 			versions[rel] = v
 		}
 	}
-	return s.pin(ctx, versions)
+	return s.pin(ctx, versions, true)
 }
 
 // pinOwn pins the session to the state that the directory had before it was lost.
-func (s *Stepper) pinOwn(ctx context.Context) error {
+func (s *Stepper) pinOwn(ctx context.Context, withExempt bool) error {
 	good := s.o.Journal.LastGood()
 	if s.o.Composer != nil {
-		if madeOf := good[s.o.File].MadeOf; madeOf != "" {
-			return s.pinComposed(ctx, ParseValues(madeOf))
+		text := good[s.o.File]
+		switch {
+		case text.MadeOf == "":
+			return nil
+		case withExempt:
+			return s.pinComposed(ctx, ParseValues(text.MadeOf))
 		}
-		return nil
+		return s.pinText(ctx, text)
 	}
 	versions := map[string]record.Version{}
 	for _, path := range s.o.Dir.DesiredPaths() {
@@ -86,11 +97,12 @@ func (s *Stepper) pinOwn(ctx context.Context) error {
 			versions[path] = g.Version
 		}
 	}
-	return s.pin(ctx, versions)
+	return s.pin(ctx, versions, withExempt)
 }
 
-// pin replaces desired files by other versions; a zero version is no file. What is exempt from waves stays as the source shows it.
-func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) error {
+// pin replaces desired files by other versions; a zero version is no file. WithExempt leaves what is exempt from waves as the source
+// shows it.
+func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version, withExempt bool) error {
 	asked := map[string]record.Version{}
 	for path, v := range versions {
 		if s.desired(path).Version != v {
@@ -106,8 +118,8 @@ func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) e
 	for abs, v := range asked {
 		path, why := s.relative(abs), causes[abs]
 		switch {
-		case partOf(why, v, s.desired(path).Version) != partChange:
-		case v.IsZero(), why.void(), why == Withdrawn:
+		case withExempt && partOf(why, v, s.desired(path).Version) != partChange:
+		case v.IsZero(), why.barsReturn():
 			without = append(without, path)
 		default:
 			earlier[path] = v
@@ -139,11 +151,15 @@ func (s *Stepper) holdFill(why string) { s.fills, s.now.FillHeld = false, why }
 // endFill records after a pass that the directory is filled.
 func (s *Stepper) endFill() (again bool, err error) {
 	switch {
-	case s.o.Journal.Summary().Fill == journal.Filled, s.o.Dir.Outdated(), len(s.now.Pending.Waiting()) > 0, s.tried.stopped && (s.now.Pinned || s.now.Unsure):
+	case s.o.Journal.Summary().Fill == journal.Filled, s.o.Dir.Outdated(), len(s.now.Pending.Waiting()) > 0:
 		return false, nil
 	case s.tried.stopped && s.mayGoBack:
+		s.o.Gate.refillRefused = true
 		return true, nil
+	case s.tried.stopped && (s.now.Pinned || s.now.Unsure):
+		return false, nil
 	}
+	s.o.Gate.refillRefused = false
 	s.fills, s.now.FillHeld, s.now.Unsure = false, "", false
 	return s.now.Pinned, s.o.Journal.Append(journal.Record{Fill: new(journal.Filled)})
 }

@@ -49,7 +49,10 @@ type Gate struct {
 	Changed chan struct{} // receives after Pending has other files, or they were refused
 	Aside   *Gate         // for the values that are set aside, by the source's paths; it has no Aside of its own
 	decided chan struct{}
-	behind  map[string]bool // see Stepper.noteBehind; only steppers use it, one after the other
+
+	// Only steppers use these, one after the other.
+	behind        map[string]bool // see Stepper.noteBehind
+	refillRefused bool            // see Stepper.goBack
 
 	mu      sync.Mutex
 	open    bool

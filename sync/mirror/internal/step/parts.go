@@ -63,7 +63,8 @@ func (all *parts) accepted() bool {
 func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
 	if composed { // its text may be one that no command has seen
-		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
+		seen := len(duties.items) == 1 && !duties.items[0].RemoteChange() && duties.items[0].Base.Left == nil
+		return step{items: duties.items, values: all.top, forced: seen}, step{forced: true, items: all.duties}
 	}
 	if len(all.exempt) == 0 {
 		return step{}, duties

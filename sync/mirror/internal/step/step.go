@@ -11,7 +11,8 @@
 //	         rollout that was taken back is undone
 //
 // A step includes the duties, and a change includes what is exempt. Duties lead to a state that is known to be good, or remove what must not stay on any
-// disk. No command can refuse them, nor a change that an operator accepted.
+// disk. No command can refuse them, nor a change that an operator accepted, nor a refill with the last good state. Such steps are
+// forced. Only the undo of a local edit may be left out of one, which Directory.Apply decides.
 //
 // A Stepper decides, and keeps its decisions in the journal. It reaches source and disk only through Directory, and blocks as that
 // does. One goroutine uses it; the Gate is safe for concurrent use.
@@ -101,7 +102,7 @@ type Stepper struct {
 	refusal string // why the last step was refused; empty: it was not
 
 	fills     bool // the next step is the first fill, and waits for no turn
-	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
+	mayGoBack bool // the journal has a last good state, which is taken if a newer one is refused
 
 	split bool // a rollout hides a part of the change in the last plan
 
@@ -262,7 +263,11 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if more, err := s.noteStop(all, whole, turn); more || err != nil {
 		return more, err
 	}
-	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0
+	restores, err := s.restoresLastGood(ctx, whole.items)
+	if err != nil {
+		return false, err
+	}
+	whole.forced = turn.Confirmed || restores || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
 
 	exempt, duties := all.partialSteps(s.o.Composer != nil)

@@ -1,0 +1,180 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/check"
+	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/trigger"
+)
+
+// Nothing can refuse a forced step, but it can break the application. So the probe runs afterwards, only to report: in a goroutine of
+// its own, for which no pass waits, and without a verdict.
+
+const (
+	// unprobedFile exists while that probe has yet to succeed, so that a restart hides no failure.
+	unprobedFile = ".unprobed"
+	// maxProbePause bounds the growing pauses of a probe that keeps failing.
+	maxProbePause = 10 * time.Second
+)
+
+// lookout runs Options.Probe after forced steps. It is safe for concurrent use. A nil one does nothing.
+type lookout struct {
+	o     *Options
+	state statedir.State
+	board *board
+	wake  chan struct{} // receives when it may run again
+
+	mu     sync.Mutex
+	job    check.Job
+	due    bool               // the probe has not passed since the last forced step
+	paused bool               // a pass changes files, or runs the probe itself
+	cancel context.CancelFunc // ends the present series of runs
+}
+
+// newLookout returns nil for a mirror without a probe.
+func (m *Mirror) newLookout() *lookout {
+	if len(m.o.Probe) == 0 {
+		return nil
+	}
+	_, err := m.state().ReadFile(unprobedFile)
+	return &lookout{
+		o: &m.o, state: m.state(), board: m.board, wake: make(chan struct{}, 1), due: err == nil, paused: true, cancel: func() {},
+		job: check.Job{Command: trigger.Command{Args: m.o.Probe, Timeout: m.o.Timeout}, Prefix: m.o.Prefix, Dir: m.o.Dir, Runner: m.run},
+	}
+}
+
+// change calls fn with the lock.
+func (l *lookout) change(fn func()) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	fn()
+}
+
+// pause stops the probe until resume. It does not wait for the end of the command.
+func (l *lookout) pause() {
+	l.change(func() {
+		l.paused = true
+		l.cancel()
+	})
+}
+
+func (l *lookout) resume() {
+	l.change(func() {
+		if l.paused && l.due {
+			pause.Wake(l.wake)
+		}
+		l.paused = false
+	})
+}
+
+// forced is called during a pause, before a forced step changes these files.
+func (l *lookout) forced(paths []string) {
+	l.change(func() {
+		l.job.Paths = nil
+		for _, path := range paths {
+			l.job.Paths = append(l.job.Paths, l.o.absolute(path))
+		}
+		l.setDue(true)
+	})
+}
+
+// passed is called during a pause, when a later change has passed the probe.
+func (l *lookout) passed() {
+	l.change(func() {
+		l.report(nil)
+		l.setDue(false)
+	})
+}
+
+// setDue needs the lock.
+func (l *lookout) setDue(due bool) {
+	var err error
+	switch {
+	case due == l.due:
+	case due:
+		err = l.state.WriteFile(unprobedFile, nil)
+	default:
+		err = l.state.RemoveFile(unprobedFile)
+	}
+	l.due = due
+	if err != nil {
+		l.o.Log.Warn("cannot record for a restart whether the probe is due", "dir", l.o.Dir, "error", err)
+	}
+}
+
+// report posts the result of a run.
+func (l *lookout) report(failure error) {
+	l.board.set(func(s *Status) {
+		switch {
+		case failure != nil && s.ProbeFails == "":
+			l.o.Log.Warn("the probe fails after a forced step, which is not rolled back", "dir", l.o.Dir, "error", failure)
+		case failure == nil && s.ProbeFails != "":
+			l.o.Log.Info("the probe succeeds again", "dir", l.o.Dir)
+		}
+		s.ProbeFails = ""
+		if failure != nil {
+			s.ProbeFails = fmt.Sprintf("the probe fails after a forced step: %v; look at the application, since such a step is not rolled back", failure)
+		}
+	})
+}
+
+// run probes whenever that is due, until ctx ends.
+func (l *lookout) run(ctx context.Context) {
+	if l == nil {
+		return
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.wake:
+			l.probe(ctx)
+		}
+	}
+}
+
+// probe runs the command until it succeeds after the hold, or until a pause. An earlier success may be that of the old files.
+func (l *lookout) probe(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var job check.Job
+	l.change(func() {
+		job = l.job
+		l.cancel = cancel
+		if l.paused || !l.due {
+			cancel()
+		}
+	})
+	hold := min(l.o.Hold, DefaultHold) // a longer one is meant for waves
+	between := min(hold/4, time.Second)
+	loads := func(t trigger.Status) bool { return t.Pending && t.LastError == "" }
+	for ctx.Err() == nil && slices.ContainsFunc(l.o.Triggers.Status(), loads) {
+		pause.For(ctx, between)
+	}
+	for began := time.Now(); ctx.Err() == nil; pause.For(ctx, between) {
+		held := time.Since(began) >= hold
+		r := job.Run(ctx)
+		l.change(func() {
+			if ctx.Err() != nil {
+				return
+			}
+			l.report(r.Err)
+			if held && r.Err == nil {
+				l.setDue(false)
+				cancel()
+			}
+		})
+		if held {
+			between = min(2*between, maxProbePause)
+		}
+	}
+}

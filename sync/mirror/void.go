@@ -1,0 +1,65 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/step"
+)
+
+// A mirror removes an expired or revoked file whatever its commands say. A template cannot do that with a value: the text without it may
+// be refused, or there may be none. So its alarm says that the value is still in force.
+
+// KeepsVoid is in the error of a mirror with Status.KeepsVoid.
+const KeepsVoid = "the file still has an expired or revoked value"
+
+// remembering is a Composer that knows the values of its last text even without TrackValues.
+type remembering interface{ LastValues() Values }
+
+// describeVoid names the expired and revoked values in a composed file that is stuck at an earlier text; empty: there are none.
+func (s *session) describeVoid(ctx context.Context) (string, error) {
+	c, composed := s.src.(Composer)
+	b, based := s.j.Base(s.o.File)
+	next := s.desired.Files[s.o.File]
+	_, failing := s.todo.failure(s.o.File)
+	stuck := failing || s.stepper.Standing().Pending.Decision.Held
+	if !composed || !based || !stuck || b.Version == next.Version {
+		return "", nil
+	}
+	had, now := step.ParseValues(b.MadeOf), step.ParseValues(next.MadeOf)
+	if r, ok := c.(remembering); ok && next.MadeOf == "" {
+		had = maps.Clone(r.LastValues())
+	}
+	gone := had.Shown()
+	maps.DeleteFunc(gone, func(path string, v record.Version) bool { return now[path] == v })
+	if len(gone) == 0 {
+		return "", nil
+	}
+	causes, err := c.Explain(ctx, gone)
+	if err != nil {
+		return "", fmt.Errorf("ask why values have changed: %w", err)
+	}
+	var void []string
+	for path := range gone {
+		if causes[path] == Expired || causes[path] == Revoked {
+			void = append(void, path)
+			had[path] = record.Version{}
+		}
+	}
+	if len(void) == 0 {
+		return "", nil
+	}
+	without, ok, err := c.Compose(ctx, had)
+	switch {
+	case err != nil:
+		return "", err
+	case ok && without.Version == b.Version: // the template has read them, but left them out
+		return "", nil
+	case len(void) == 1:
+		return fmt.Sprintf("%s: %s", KeepsVoid, void[0]), nil
+	}
+	return fmt.Sprintf("%s: %s and %d more", KeepsVoid, slices.Min(void), len(void)-1), nil
+}
