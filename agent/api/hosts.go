@@ -43,6 +43,13 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 	if more := h.GetReport().GetMoreAlarms(); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
+	for _, prefix := range h.GetReport().GetFailingProbes() {
+		which := "a probe"
+		if prefix != "" {
+			which = "the probe for " + prefix
+		}
+		lines = append(lines, "note: "+which+" fails after a forced step: `syncagent status` on that host shows more")
+	}
 	return lines
 }
 

@@ -108,19 +108,24 @@ func (w *world) theft() string {
 	if w.revoked {
 		return w.expiry()
 	}
-	ctx, op := w.t.Context(), putOp("stolen", w.next("secret"))
-	write(w.t, w.thief, op)
-	thief, operator := record.KeyOf(simKey("thief")), record.KeyOf(simKey("operator"))
-	w.must(w.thief.Missing(ctx, w.store.Vector(thief), operator, func(p record.Parcel) error {
-		_, err := w.store.Ingest(ctx, thief, []record.Parcel{p})
-		return err
-	}))
+	op := putOp("stolen", w.next("secret"))
+	w.putAsThief(op)
 	time.Sleep(simSettle)
 	name := w.maybeBad()
 	time.Sleep(simSettle)
 	w.revoked, w.void = true, append(w.void, string(op.Value))
 	w.setPolicy()
 	return "a stolen key, " + name + ", then the revocation"
+}
+
+func (w *world) putAsThief(op crdtstore.Op) {
+	ctx := w.t.Context()
+	write(w.t, w.thief, op)
+	thief, operator := record.KeyOf(simKey("thief")), record.KeyOf(simKey("operator"))
+	w.must(w.thief.Missing(ctx, w.store.Vector(thief), operator, func(p record.Parcel) error {
+		_, err := w.store.Ingest(ctx, thief, []record.Parcel{p})
+		return err
+	}))
 }
 
 func (w *world) maybeBad() string {

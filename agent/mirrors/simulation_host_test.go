@@ -63,6 +63,8 @@ type simHost struct {
 	hold    string // of its waves and its probe; empty: 2s
 	only    string // the file that its mirror takes; empty: all
 
+	adjust []func(settings map[string]any) // change those that follow from its kind
+
 	interrupted int // restarts in the middle of a trial
 
 	stopService func() // leaves the agent running
@@ -131,6 +133,9 @@ func (h *simHost) configure() *config.Config {
 	}
 	if h.check {
 		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}
+	}
+	for _, adjust := range h.adjust {
+		adjust(keeper)
 	}
 	settings := map[string][]any{list: {keeper}}
 	if h.second {

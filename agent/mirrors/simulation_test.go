@@ -89,6 +89,7 @@ type world struct {
 	logo    string            // that a rollout has brought to all hosts; empty: none is under way
 	serial  int               // of the policy
 	revoked bool
+	rights  string              // of all members; empty: rw
 	reached map[string][]string // bad file and kind of host -> hosts
 
 	byChance bool // random delays decide which host goes first, so two runs differ
@@ -224,7 +225,7 @@ func (w *world) setPolicy() []byte {
 	w.serial++
 	text := fmt.Sprintf("syncagent-policy 1\nnetwork %s\nserial %d\n", record.NetworkID{1}, w.serial)
 	member := func(name string, key record.PublicKey) {
-		text += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s / rw\n", name, key)
+		text += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s / %[3]s\n", name, key, cmp.Or(w.rights, "rw"))
 	}
 	member("operator", record.KeyOf(simKey("operator")))
 	if !w.revoked {

@@ -93,6 +93,7 @@ func (one *Mirror) state() state {
 		commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
 	s.status.ProbeMs = one.times.probe.Milliseconds()
+	s.status.ProbeFails = status.ProbeFails != ""
 	s.last, s.unsettled = one.Verdicts()
 	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
 	if s.last.Result == progress.ResultUnknown { // it has not read its journal yet
@@ -102,6 +103,9 @@ func (one *Mirror) state() state {
 	s.status.Unchecked = cmp.Or(status.Omitted, status.Unchecked) // earlier agents and scripts look for both there
 	if one.template != nil {
 		s.template, s.status.PublicError = one.template.TemplateDigest(), cmp.Or(one.template.PublicError(), publicStop(status))
+	}
+	if status.KeepsVoid {
+		s.status.PublicError = mirror.KeepsVoid + "; " + cmp.Or(s.status.GetPublicError(), "syncagent status there says why")
 	}
 	if one.template != nil && len(s.commands) > 0 { // its triggers know the file, and not the values
 		s.commands = []string{"/"}

@@ -30,8 +30,11 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 	if revision >= reportRevision {
 		return
 	}
-	for _, a := range r.GetAnswers() {
-		a.Unmanaged = false
+	r.Mirror.ProbeFails = false
+	if revision < 5 {
+		for _, a := range r.GetAnswers() {
+			a.Unmanaged = false
+		}
 	}
 	if revision >= verdictRevision {
 		r.Revision = revision

@@ -17,7 +17,7 @@ import (
 )
 
 // reportRevision is that of the reports in this file, see apiv1.ReportMirrorResponse. state_earlier.go converts the others.
-const reportRevision = 5
+const reportRevision = 6
 
 // message returns the state as a report.
 func (s *state) message() *apiv1.ReportMirrorRequest {

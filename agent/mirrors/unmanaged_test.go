@@ -34,9 +34,10 @@ func TestEarlierAgentIsNotToldOfUnmanagedFiles(t *testing.T) {
 	t.Parallel()
 	for revision := range uint32(reportRevision + 1) {
 		answer := &apiv1.MirrorAnswer{Unmanaged: true}
-		forEarlierAgent(&apiv1.ReportMirrorRequest{Mirror: &apiv1.Mirror{}, Answers: []*apiv1.MirrorAnswer{answer}}, revision, progress.LastTry{})
-		if answer.GetUnmanaged() != (revision >= 5) {
-			t.Errorf("revision %d: %v", revision, answer)
+		status := &apiv1.Mirror{ProbeFails: true}
+		forEarlierAgent(&apiv1.ReportMirrorRequest{Mirror: status, Answers: []*apiv1.MirrorAnswer{answer}}, revision, progress.LastTry{})
+		if answer.GetUnmanaged() != (revision >= 5) || status.GetProbeFails() != (revision >= 6) {
+			t.Errorf("revision %d: %v, %v", revision, answer, status)
 		}
 	}
 }

@@ -4263,7 +4263,9 @@ type Mirror struct {
 	// Of a template: last_error for those who may read its prefix, but perhaps not the template. In a ReportMirrorRequest: revision 4.
 	PublicError string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
 	// How long its probe may take for a good change. 0: it has none. In a ReportMirrorRequest: revision 4.
-	ProbeMs       int64 `protobuf:"varint,30,opt,name=probe_ms,json=probeMs,proto3" json:"probe_ms,omitempty"`
+	ProbeMs int64 `protobuf:"varint,30,opt,name=probe_ms,json=probeMs,proto3" json:"probe_ms,omitempty"`
+	// Its probe fails after a step that nothing could refuse. One of the notes says more. In a ReportMirrorRequest: revision 6.
+	ProbeFails    bool `protobuf:"varint,40,opt,name=probe_fails,json=probeFails,proto3" json:"probe_fails,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4436,6 +4438,13 @@ func (x *Mirror) GetProbeMs() int64 {
 		return x.ProbeMs
 	}
 	return 0
+}
+
+func (x *Mirror) GetProbeFails() bool {
+	if x != nil {
+		return x.ProbeFails
+	}
+	return false
 }
 
 // Verdict is what check, command, triggers and probe of a mirror have made of one change.
@@ -8275,7 +8284,9 @@ type HostReport struct {
 	// The names of those services, as in Mirror.service; at most 200. They are no paths, so every caller gets them.
 	StoppedServices []string `protobuf:"bytes,47,rep,name=stopped_services,json=stoppedServices,proto3" json:"stopped_services,omitempty"`
 	// The members to which it has lost its connection: seconds since their last sign, by the first eight bytes of the key. Only between members.
-	LostS         map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	LostS map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The prefixes of the first 50 mirrors with probe_fails. One that the receiver may not read is empty.
+	FailingProbes []string `protobuf:"bytes,80,rep,name=failing_probes,json=failingProbes,proto3" json:"failing_probes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8460,6 +8471,13 @@ func (x *HostReport) GetStoppedServices() []string {
 func (x *HostReport) GetLostS() map[uint64]uint32 {
 	if x != nil {
 		return x.LostS
+	}
+	return nil
+}
+
+func (x *HostReport) GetFailingProbes() []string {
+	if x != nil {
+		return x.FailingProbes
 	}
 	return nil
 }
@@ -11243,7 +11261,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arelayed\x18\x14 \x01(\bR\arelayedB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\x9c\x04\n" +
+	"\x0e_clock_skew_ms\"\xbd\x04\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -11267,7 +11285,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05waits\x18\x16 \x01(\tR\x05waits\x12/\n" +
 	"\averdict\x18\x17 \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12!\n" +
 	"\fpublic_error\x18\x18 \x01(\tR\vpublicError\x12\x19\n" +
-	"\bprobe_ms\x18\x1e \x01(\x03R\aprobeMs\"\xd4\x02\n" +
+	"\bprobe_ms\x18\x1e \x01(\x03R\aprobeMs\x12\x1f\n" +
+	"\vprobe_fails\x18( \x01(\bR\n" +
+	"probeFails\"\xd4\x02\n" +
 	"\aVerdict\x124\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +
@@ -11551,7 +11571,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\x85\a\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xac\a\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -11578,7 +11598,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\x12D\n" +
 	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12)\n" +
 	"\x10stopped_services\x18/ \x03(\tR\x0fstoppedServices\x12:\n" +
-	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x1a8\n" +
+	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x12%\n" +
+	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +

@@ -58,6 +58,11 @@ func (o Responder) report() *apiv1.HostReport {
 			r.StoppedServices = append(r.StoppedServices, m.GetService())
 		}
 	}
+	for _, m := range mirrors {
+		if m.GetProbeFails() && len(r.FailingProbes) < maxHostAlarms {
+			r.FailingProbes = append(r.FailingProbes, m.GetPrefix())
+		}
+	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
 	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
@@ -135,6 +140,13 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(a.GetMessage()), prefix
 		}
 		out.Alarms = append(out.Alarms, seen)
+	}
+	for _, named := range r.GetFailingProbes()[:min(len(r.GetFailingProbes()), maxHostAlarms)] {
+		prefix, err := record.CleanPrefix(named)
+		if named == "" || err != nil || !mayRead(prefix) {
+			prefix = ""
+		}
+		out.FailingProbes = append(out.FailingProbes, shortText(prefix))
 	}
 	return out
 }

@@ -32,6 +32,29 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 	}
 }
 
+type failingProbe struct{ fake.NoMirrors }
+
+func (failingProbe) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
+	return []*apiv1.Mirror{{Prefix: "/certs", State: "ok", ProbeFails: true}, {Prefix: "/site", State: "ok"}}, nil
+}
+
+func TestFailingProbeIsANoteThatNamesOnlyReadablePrefixes(t *testing.T) {
+	s := newHost(t, &fake.Network{})
+	s.own.Mirrors = failingProbe{}
+	key, err := record.ParsePublicKey(fake.SamplePeers["web2"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for prefix, want := range map[string]string{"/certs": "note: the probe for /certs fails", "/other": "note: a probe fails"} {
+		s.store.InForce = fake.Policy(2, prefix)
+		r := &apiv1.HostReport{}
+		err := proto.Unmarshal(s.own.Report(key), r)
+		if got := api.HostProblems(&apiv1.Host{Report: r}, false); err != nil || len(got) != 1 || !strings.HasPrefix(got[0], want) {
+			t.Errorf("a reader of %s: %q, %v", prefix, got, err)
+		}
+	}
+}
+
 // TestReportIsForTheAsker: what an agent tells a member is narrowed by the rights of that member.
 func TestReportIsForTheAsker(t *testing.T) {
 	s := newHost(t, &fake.Network{})
