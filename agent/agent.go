@@ -288,7 +288,12 @@ func (r *running) openNode() error {
 			return r.responder().Holds(asker, q)
 		},
 		Report: func(asker record.PublicKey) []byte { return r.responder().Report(asker) },
-		Answer: func(asker record.PublicKey, question []byte) []byte { return r.mirrors.Answer(asker, question) },
+		Answer: func(asker record.PublicKey, question []byte) []byte {
+			if report, ok := r.responder().AnswerDeletes(asker, question); ok {
+				return report
+			}
+			return r.mirrors.Answer(asker, question)
+		},
 		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 			return r.responder().Listing(reader, fn)
 		},

@@ -46,6 +46,14 @@ func (l *listed) place() (p view.Place) {
 // one after the other anywhere than to find many in the order of the disk. So many are read at a time, as long as they are small: first
 // find reads the slots, then load the entries.
 func (n *Snapshot) each(prefix string, want func(path string, shown schema.Shown) bool, find func(*listed) error, load func(*listed) (*Item, error), fn func(Item) error) error {
+	return n.eachOf(func(row rowFunc) error { return n.scan(prefix, row) }, want, find, load, fn)
+}
+
+// rowFunc takes one view row.
+type rowFunc func(path string, shown schema.Shown) error
+
+// eachOf is each for the rows of any scan.
+func (n *Snapshot) eachOf(scan func(rowFunc) error, want func(path string, shown schema.Shown) bool, find func(*listed) error, load func(*listed) (*Item, error), fn func(Item) error) error {
 	n.near = &contents.Frames{Files: n.s.chunks}
 	defer func() { n.near = nil }()
 	var window []*listed
@@ -114,7 +122,7 @@ func (n *Snapshot) each(prefix string, want func(path string, shown schema.Shown
 		return nil
 	}
 	size := firstWindow
-	err := n.scan(prefix, func(path string, shown schema.Shown) error {
+	err := scan(func(path string, shown schema.Shown) error {
 		if !want(path, shown) {
 			return nil
 		}

@@ -39,6 +39,9 @@ type Progress struct {
 	Fault string    // why one of them is stuck, such as a trigger that failed; empty if none is
 }
 
+// HeldBack stands in a Fault before the name of the host that has stopped a change. It is part of the protocol between agents.
+const HeldBack = "held back: "
+
 // Done reports whether all versions have reached the stage. A path that no mirror holds only needs to be stored.
 func (p Progress) Done(want Stage) bool {
 	return !slices.ContainsFunc(p.Of, func(r Reached) bool {

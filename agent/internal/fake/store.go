@@ -205,6 +205,15 @@ func (s *snapshot) Deleted(prefix string, fn func(crdtstore.Item) error) error {
 	return nil
 }
 
+func (s *snapshot) DeletedBetween(first, last string, fn func(crdtstore.Item) error) error {
+	return s.Deleted("/", func(i crdtstore.Item) error {
+		if i.Path < first || i.Path > last {
+			return nil
+		}
+		return fn(i)
+	})
+}
+
 func (s *snapshot) BeforeDelete(prefix string, fn func(crdtstore.Item) error) error {
 	return s.Deleted(prefix, func(i crdtstore.Item) error { return fn(s.last(i.Path, i.Version.HLC-1)[i.Path]) })
 }

@@ -46,9 +46,10 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 	if err != nil {
 		return nil, err
 	}
-	hosts = slices.DeleteFunc(hosts, func(h *hostProgress) bool {
+	blind := func(h *hostProgress) bool {
 		return h.key != q.own.Self && !readsBelow(rights, prefix, func(path string) bool { return rights.MayReadPath(h.key, path) })
-	})
+	}
+	hosts = slices.DeleteFunc(hosts, blind)
 	needed := len(hosts)
 	if r.GetAgents() > 0 {
 		needed = int(r.GetAgents())
@@ -56,6 +57,9 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	out := &apiv1.WaitResponse{}
+	if r.GetConnected() {
+		out.Unreached = leftOut(slices.DeleteFunc(q.members(), blind), hosts)
+	}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, h := range hosts {

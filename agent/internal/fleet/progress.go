@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,6 +41,9 @@ type hostProgress struct {
 	whole   bool              // placed is one write, and only its first path was asked for
 	asCopy  bool              // a path counts only if the host holds it and stays
 	limit   time.Duration     // of follow, with patience for a slow line; 0: none
+
+	deletes deleteList           // covers the deletes among placed; nil: each is asked about by name
+	removal progress.PathVersion // a delete beside placed that the host is not done with; zero: none is known
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -101,20 +105,32 @@ func (q *Querier) ask(ctx context.Context, h *hostProgress, want progress.Stage)
 	if want == progress.StageStored && ofOneWrite(placed) {
 		placed, h.whole = placed[:1], true // a write is stored as a whole
 	}
+	done := q.confirmDeletes(ctx, h, placed, want)
+	all, err = q.askByName(ctx, h.key, done.rest(placed), want)
+	all.Of = done.merge(placed, all.Of)
+	stuck := all.Fault != "" && want != progress.StageNone
+	if err != nil || stuck || !h.asCopy {
+		return all, err
+	}
+	copies := &hostProgress{key: h.key, placed: done.rest(h.placed)}
+	if len(copies.placed) == 0 { // it still has to say that it stays
+		copies.placed = h.placed[:1]
+	}
+	return q.confirmCopies(ctx, copies, all, want)
+}
+
+func (q *Querier) askByName(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, want progress.Stage) (all progress.Progress, err error) {
 	for part := range slices.Chunk(placed, questionPaths) {
 		var p progress.Progress
-		if h.key == q.own.Self {
+		if host == q.own.Self {
 			p = q.followSelf(ctx, part, want)
 		} else {
-			p, err = q.own.Peers.Follow(ctx, h.key, part, want)
+			p, err = q.own.Peers.Follow(ctx, host, part, want)
 		}
 		all.Of, all.Fault = append(all.Of, p.Of...), cmp.Or(all.Fault, p.Fault)
 		if err != nil || all.Fault != "" && want != progress.StageNone { // then there is nothing to wait for
 			return all, err
 		}
-	}
-	if h.asCopy {
-		return q.confirmCopies(ctx, h, all, want)
 	}
 	return all, nil
 }
@@ -181,20 +197,32 @@ func (h *hostProgress) unmirrored() bool {
 	return len(h.last.Of) > 0 && !slices.ContainsFunc(h.last.Of, func(r progress.Reached) bool { return !r.Unmirrored })
 }
 
-// remoteFault stands for what may name paths.
-const remoteFault = "a mirror or a trigger there fails; syncagent status on that host shows why"
+// withoutPaths returns what stands for a fault that may name paths. Hosts send a fault only as text; of that, nothing but the name of
+// a host in the policy passes.
+func withoutPaths(fault string, p *acl.Policy) string {
+	const why = "; syncagent status on that host shows why"
+	_, reason, _ := strings.Cut(fault, ": "+progress.HeldBack)
+	name, _, _ := strings.Cut(reason, " ")
+	if _, known := p.KeyOf(name); known {
+		return "held back by " + name + why
+	}
+	return "a mirror or a trigger there fails" + why
+}
 
 // message makes the answer to a caller. It has no version of paths that the caller may not read. What holds a host up can
 // name other paths of its mirrors, so only callers that may know all paths see it.
 func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgress {
 	out := &apiv1.HostProgress{Name: h.name, PeerId: h.key.String(), Unmirrored: h.unmirrored(), Error: h.last.Fault, Paths: int64(len(h.placed))}
 	if out.Error != "" && !c.Control && !c.MayRead(p, "/") {
-		out.Error = remoteFault
+		out.Error = withoutPaths(out.Error, p)
 	}
 	if c.Control || c.MayRead(p, "/") {
 		out.Waiting = h.waiting
 	} else if h.waiting != "" {
 		out.Waiting = "it waits for its turn"
+	}
+	if h.removal.Path != "" {
+		out.Error = "the removal of " + h.removal.Path + " is not done: " + cmp.Or(out.Error, out.Waiting, "it has not taken effect there yet")
 	}
 	if h.err != nil {
 		out.Error = cmp.Or(out.Error, h.err.Error())
@@ -243,6 +271,11 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	}
 	placed, deleted, err := shownBelow(ctx, b)
 	b.Close()
+	ctx, cancel := q.values.UntilStop(ctx)
+	defer cancel()
+	if r.Msg.GetRemovals() && errors.Is(err, crdtstore.ErrNotFound) {
+		err = cmp.Or(q.checkEmptied(ctx, b.Prefix), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -254,22 +287,29 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		}
 	}
 	out.Version = newest.String()
-	ctx, cancel := q.values.UntilStop(ctx)
-	defer cancel()
+	forValues := ctx
 	if r.Msg.GetTimeout() != nil { // it holds for slow members, too
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		forValues, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	hosts := q.withoutStopped(q.readersOf(placed))
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		all.Go(func() {
-			ctx, cancel := q.withPatience(ctx, h.key, timeout)
+			ctx, cancel := q.withPatience(forValues, h.key, timeout)
 			defer cancel()
 			h.last, h.err = q.ask(ctx, h, progress.StageNone)
 		})
 	}
 	all.Wait()
+	if r.Msg.GetRemovals() {
+		behind := func(h *hostProgress) bool {
+			return h.err != nil || h.last.Fault != "" || !h.last.Done(progress.StageTriggered)
+		}
+		if err := q.checkRemovals(ctx, b.Prefix, slices.DeleteFunc(slices.Clone(hosts), behind)); err != nil {
+			return nil, err
+		}
+	}
 	q.askWhyWaiting(ctx, hosts)
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
@@ -291,6 +331,9 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 			if r.Stage == progress.StageStored && !r.Unmirrored {
 				lacking = append(lacking, h.placed[i])
 			}
+		}
+		if h.removal.Path != "" {
+			lacking = append(lacking, h.removal)
 		}
 		if len(lacking) > 0 && h.last.Fault == "" {
 			all.Go(func() { h.waiting = q.own.WhyWaiting(ctx, h.key, lacking) })

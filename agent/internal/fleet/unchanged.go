@@ -20,7 +20,7 @@ import (
 
 // An import that changes one value may leave a million as they are, and a host may still refuse one of those. Asking every host about
 // each would take minutes. So a host first sends its report, and is asked only about the versions that the report leaves in doubt.
-// Deletes are always in doubt, because a healthy mirror leaves a file there that it did not write.
+// Deletes are always in doubt, because a healthy mirror leaves a file there that it did not write. deletes.go makes them cheap.
 
 // States of an apiv1.Mirror.
 const (
@@ -36,6 +36,7 @@ type doubt struct {
 
 	reported bool                          // the host has sent a report
 	deletes  map[progress.PathVersion]bool // their files may still be there
+	list     deleteList                    // covers them; may be nil
 }
 
 // fileDoubt is about the versions below a prefix that were written after some time.
@@ -61,12 +62,9 @@ func (d doubt) inMirrors(p progress.PathVersion) bool {
 	return d.inFiles(p) || d.deletes[p] && !d.stoppedWith(p)
 }
 
-// deletesAmong returns the versions that need a file to be gone at a stage.
-func (q *Querier) deletesAmong(placed []progress.PathVersion, stage progress.Stage) (map[progress.PathVersion]bool, error) {
+// deletesAmong returns the versions that need a file to be gone.
+func (q *Querier) deletesAmong(placed []progress.PathVersion) (map[progress.PathVersion]bool, error) {
 	deletes := map[progress.PathVersion]bool{}
-	if stage == progress.StageStored {
-		return deletes, nil
-	}
 	snap, err := q.values.Store.Snapshot()
 	if err != nil {
 		return nil, err
@@ -217,7 +215,7 @@ func splayOf(r *apiv1.HostReport) time.Duration {
 // lackedBy asks a host once which of the versions in doubt it has not brought to a stage.
 func (q *Querier) lackedBy(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, d doubt, stage progress.Stage) (lacked []progress.PathVersion) {
 	rights := q.values.Store.Policy()
-	asked := &hostProgress{key: host}
+	asked := &hostProgress{key: host, deletes: d.list}
 	for _, p := range placed {
 		if (d.store || d.inMirrors(p)) && rights.MayReadPath(host, p.Path) {
 			asked.placed = append(asked.placed, p)
@@ -242,7 +240,14 @@ type lag struct {
 
 // findLag asks all hosts at the same time.
 func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []progress.PathVersion, stage progress.Stage) (l lag, err error) {
-	deletes, err := q.deletesAmong(placed, stage)
+	var deletes map[progress.PathVersion]bool
+	if stage > progress.StageStored {
+		deletes, err = q.deletesAmong(placed)
+		if err != nil {
+			return l, err
+		}
+	}
+	list, err := q.listAround(ctx, deletes)
 	if err != nil {
 		return l, err
 	}
@@ -261,6 +266,7 @@ func (q *Querier) findLag(ctx context.Context, hosts []*hostProgress, placed []p
 			doubts[i] = q.doubtOf(forReport, h.key, own, stage)
 			if doubts[i].reported {
 				doubts[i].deletes = deletes
+				doubts[i].list = list
 			}
 			h.placed = q.lackedBy(ctx, h.key, placed, doubts[i], stage)
 		})

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,6 +66,12 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	othersUnknown := forAll && !q.awaitMembers(ctx, timeout-time.Since(began))
 	spent := time.Since(began)
 	hosts := q.readersOf(placed)
+	if len(r.Msg.GetVersions()) > 0 {
+		if err := q.shareDeletes(ctx, hosts, placed); err != nil {
+			return nil, err
+		}
+	}
+	readers := slices.Clone(hosts)
 	var undialled []record.PublicKey
 	if r.Msg.GetConnected() {
 		undialled = q.undialled(ctx)
@@ -77,8 +84,8 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	goal := goal{stage: stage, of: hosts, copies: int(r.Msg.GetAgents())}
 	if goal.copies > 0 {
 		goal.placed = placed
-		if path, readers := rarest(placed, hosts); readers < goal.copies {
-			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.copies, readers, path),
+		if path, fewest := rarest(placed, hosts); fewest < goal.copies {
+			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.copies, fewest, path),
 				Hint: "syncagent acl show lists who may"}
 		}
 		if q.own.Copies != nil {
@@ -106,7 +113,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		if !goal.reached() {
 			undialled = q.stillUndialled(ctx, undialled)
 		}
-		hosts = q.connected(hosts, undialled...)
+		hosts = q.withoutSilent(hosts, undialled, stage)
 		goal.of = hosts
 	}
 	if othersUnknown && goal.reached() {
@@ -116,7 +123,40 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if goal.copies > 0 && stage > progress.StageStored && goal.reached() {
 		return connect.NewResponse(q.answerByPath(ctx, goal, end, len(r.Msg.GetVersions()) > 0)), nil
 	}
-	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
+	out := goal.answer(hosts, c, q.values.Store.Policy())
+	if r.Msg.GetConnected() {
+		out.Unreached = leftOut(readers, hosts)
+	}
+	return connect.NewResponse(out), nil
+}
+
+// leftOut returns the names of the readers that were not waited for.
+func leftOut(readers, awaited []*hostProgress) (names []string) {
+	for _, h := range readers {
+		if !slices.ContainsFunc(awaited, func(a *hostProgress) bool { return a.key == h.key }) {
+			names = append(names, h.name)
+		}
+	}
+	return names
+}
+
+var errLost = errors.New("it has become unreachable during the wait")
+
+// withoutSilent leaves out the hosts that are no longer connected and have never answered: they may have been off before the write.
+// One that has answered was running, and may have failed since.
+func (q *Querier) withoutSilent(hosts []*hostProgress, undialled []record.PublicKey, stage progress.Stage) (kept []*hostProgress) {
+	there := q.connected(slices.Clone(hosts), undialled...)
+	for _, h := range hosts {
+		lost := !slices.Contains(there, h)
+		if lost && len(h.last.Of) == 0 {
+			continue
+		}
+		if lost && !h.counts(stage) && !h.idle(stage) {
+			h.err = errLost
+		}
+		kept = append(kept, h)
+	}
+	return kept
 }
 
 func respond(r *apiv1.WaitResponse, err error) (*connect.Response[apiv1.WaitResponse], error) {
@@ -126,8 +166,8 @@ func respond(r *apiv1.WaitResponse, err error) (*connect.Response[apiv1.WaitResp
 	return connect.NewResponse(r), nil
 }
 
-// membersFor returns the hosts that a request may wait for, whatever they may read: this agent first, the others by name.
-func (q *Querier) membersFor(ctx context.Context, r *apiv1.WaitRequest) ([]*hostProgress, error) {
+// members returns all members: this agent first, the others by name.
+func (q *Querier) members() []*hostProgress {
 	rights := q.values.Store.Policy()
 	hosts := []*hostProgress{{key: q.own.Self, name: q.ownName()}}
 	for _, peer := range q.own.Peers.Peers() {
@@ -137,9 +177,15 @@ func (q *Querier) membersFor(ctx context.Context, r *apiv1.WaitRequest) ([]*host
 		}
 	}
 	slices.SortStableFunc(hosts[1:], func(a, b *hostProgress) int { return cmp.Compare(a.name, b.name) })
+	return hosts
+}
+
+// membersFor returns the members that a request may wait for, whatever they may read.
+func (q *Querier) membersFor(ctx context.Context, r *apiv1.WaitRequest) ([]*hostProgress, error) {
+	hosts := q.members()
 	switch {
 	case len(r.GetHosts()) > 0:
-		return choose(hosts, r.GetHosts(), rights)
+		return choose(hosts, r.GetHosts(), q.values.Store.Policy())
 	case r.GetConnected():
 		return q.connected(hosts, q.undialled(ctx)...), nil
 	}
@@ -192,7 +238,7 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 			continue
 		}
 		all.Go(func() {
-			asked := &hostProgress{key: h.key, placed: h.placed}
+			asked := &hostProgress{key: h.key, placed: h.placed, deletes: h.deletes}
 			if h.whole {
 				asked.placed = h.placed[:1]
 			}

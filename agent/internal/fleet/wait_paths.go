@@ -73,7 +73,7 @@ func (t *pathTally) open() (hosts []*hostProgress) {
 	for _, h := range t.readers {
 		awaited := slices.DeleteFunc(slices.Clone(h.placed), func(p progress.PathVersion) bool { return !t.awaits(h.key, p.Path) })
 		if len(awaited) > 0 {
-			hosts = append(hosts, &hostProgress{key: h.key, name: h.name, placed: awaited})
+			hosts = append(hosts, &hostProgress{key: h.key, name: h.name, placed: awaited, deletes: h.deletes})
 		}
 	}
 	return hosts

@@ -65,7 +65,8 @@ func TestWait(t *testing.T) {
 // leavingNetwork has members that are gone as soon as one of them is asked.
 type leavingNetwork struct {
 	fake.SampleNetwork
-	left atomic.Bool
+	left   atomic.Bool
+	answer progress.Progress // that each gives before
 }
 
 func (n *leavingNetwork) Peers() []*apiv1.Peer {
@@ -78,15 +79,46 @@ func (n *leavingNetwork) Peers() []*apiv1.Peer {
 func (n *leavingNetwork) Follow(ctx context.Context, _ record.PublicKey, _ []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
 	n.left.Store(true)
 	<-ctx.Done()
-	return progress.Progress{}, ctx.Err()
+	return n.answer, ctx.Err()
 }
 
 func TestWaitForConnectedHostsGoesOnWithoutThoseThatLeave(t *testing.T) {
 	s := newHost(t, &leavingNetwork{})
 	r := &apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Timeout: durationpb.New(50 * time.Millisecond), Connected: true}
 	answer, err := s.Wait(asAgent(t), connect.NewRequest(r))
-	if err != nil || !answer.Msg.GetDone() {
+	if err != nil || !answer.Msg.GetDone() || strings.Join(answer.Msg.GetUnreached(), " ") != "db1 db2 web2" {
 		t.Errorf("%v, %v", answer, err)
+	}
+}
+
+func TestWaitForConnectedHostsKeepsThoseThatHaveAnswered(t *testing.T) {
+	for stage, done := range map[progress.Stage]bool{progress.StageNone: false, progress.StageStored: true} {
+		bubble.Test(t, func(t *testing.T) {
+			s := newHost(t, &leavingNetwork{answer: progress.Progress{Of: []progress.Reached{{Stage: stage}}}})
+			answer, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Connected: true}))
+			if err != nil || answer.Msg.GetDone() != done || !slices.Equal(answer.Msg.GetUnreached(), []string{"db2"}) {
+				t.Errorf("stage %d: %v, %v", stage, answer, err)
+			}
+		})
+	}
+}
+
+func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
+	for fault, want := range map[string]string{
+		"mirror hush: held back: db1 stopped it: /hush/key": "held back by db1;",
+		"mirror hush: held back: /hush/key":                 "a mirror or a trigger there fails;",
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			s := newHost(t, &leavingNetwork{answer: progress.Progress{Fault: fault}})
+			narrow := access.WithCaller(t.Context(), &access.Caller{Name: "ci", Rights: fake.OnlyBelow{Write: []string{"/p"}}})
+			answer, err := s.Wait(narrow, connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String()}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := answer.Msg.GetHosts()[1].GetError(); !strings.HasPrefix(got, want) || strings.Contains(got, "hush") {
+				t.Errorf("%q, want %q", got, want)
+			}
+		})
 	}
 }
 

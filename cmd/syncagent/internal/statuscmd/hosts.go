@@ -51,7 +51,8 @@ With a PATH or PREFIX, show which hosts have its current values, and why others 
 
 This asks only hosts that may read the path; a note names the others. The exit code is 0 if all
 hosts are done, and 7 otherwise, also if this host still waits for one of the values.
-A value that was deleted or has expired is done once all hosts have removed it. For an unknown path
+A value that was deleted or has expired is done once all hosts have removed it. Deletes below a PREFIX
+are not counted, but a host that has refused, holds or lacks one is not done. For an unknown path
 the exit code is 3, and without the right to read it 4.
 
 With --connections, list how this agent is connected to the others: state, round trip, last sync
@@ -206,7 +207,7 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	}
 	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL})
 	awaited := api.AwaitedError(prefix, gaps, true)
-	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: hostsTimeout(env)})
+	r, err := askProgress(ctx, env, prefix)
 	if api.CodeOf(err) == api.CodeNotFound && awaited != nil {
 		return awaited
 	}
@@ -232,6 +233,21 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 		return api.Errorf(api.CodeReplicas, "this host is not done: %w", e).WithHint("%s", e.Hint)
 	}
 	return nil
+}
+
+// askProgress asks how far the hosts are with the values and removals below a prefix.
+func askProgress(ctx context.Context, env *cli.Env, prefix string) (*apiv1.RolloutResponse, error) {
+	question := &apiv1.RolloutRequest{Path: prefix, Timeout: hostsTimeout(env), Removals: true}
+	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, question)
+	if api.CodeOf(err) != api.CodeBadRequest {
+		return r, err
+	}
+	question.Removals = false // an earlier agent refuses fields that it does not know
+	r, err = cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, question)
+	if err == nil {
+		env.Warn("removals below %s are not checked: the agent is too old", prefix)
+	}
+	return r, err
 }
 
 // noteUnreadable names the members that are not asked because they have no right to read there. It prints nothing if the
