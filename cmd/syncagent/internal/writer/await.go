@@ -35,10 +35,18 @@ func (w *Writer) Await(ctx context.Context) error {
 		return err
 	}
 	a := awaiting{Writer: w, deadline: time.Now().Add(cmp.Or(w.env.Timeout, waitTime)), reached: map[string]bool{}}
-	if w.own.lines.Count == 0 {
-		return a.awaitAll(ctx, &w.unchanged)
+	err := a.await(ctx)
+	if err == nil && len(a.answered) == 0 {
+		w.warnUnreached(a.unreached)
 	}
-	if err := a.awaitAll(ctx, &w.own); err != nil {
+	return err
+}
+
+func (a *awaiting) await(ctx context.Context) error {
+	if a.own.lines.Count == 0 {
+		return a.awaitAll(ctx, &a.unchanged)
+	}
+	if err := a.awaitAll(ctx, &a.own); err != nil {
 		return err
 	}
 	return a.checkUnchanged(ctx)
@@ -155,8 +163,13 @@ func (w *Writer) CatchUp(ctx context.Context, prefix string) error {
 	case errors.Is(err, errOlderAgent):
 		w.env.Warn("other hosts may have values below %s: the agent is too old to ask them", prefix)
 		return nil
-	case err != nil || r.GetDone():
+	case err != nil:
 		return err
+	case r.GetDone():
+		if len(r.GetStored()) == 1 {
+			w.warnUnreached(r.GetUnreached())
+		}
+		return nil
 	}
 	silent := cmp.Or(strings.Join(r.GetLacking(), ", "), "enough hosts")
 	return api.Errorf(api.CodeReplicas, "this host has nothing at or below %s, but that is not confirmed by %s", prefix, silent).
@@ -173,6 +186,9 @@ type awaiting struct {
 	what     string          // names the current part in an error
 	reached  map[string]bool // the IDs of the hosts that have brought some path to the stage
 	excused  func() error    // reports the last part in which hosts had nothing to do; nil: there was none
+
+	// For --wait connected: the names of the other hosts that some part has waited for, and of the readers that one has left out.
+	answered, unreached []string
 }
 
 // enoughReached reports whether each host that --wait needs has had work in some part.
@@ -205,6 +221,9 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 	}
 	if a.found && a.own.lines.Count > 0 {
 		a.creditStopped(ctx, part, r)
+	}
+	if err := a.noteConnected(r); err != nil {
+		return err
 	}
 	working := a.note(r, hosts)
 	if r.GetDone() {
