@@ -32,8 +32,31 @@ func OpenDir(name string, follow bool) (Dir, error) {
 
 // Read calls fn for every file at and below the directory, depth first, names ascending.
 func (d Dir) Read(fn func(*Value) error) error {
+	return d.readSome(func(string) bool { return true }, fn)
+}
+
+// ReadLargeFirst is Read, but begins with the files that have more than so many bytes. A file whose size changes still comes once.
+func (d Dir) ReadLargeFirst(size int64, fn func(*Value) error) error {
+	large := map[string]bool{}
+	err := d.readSome(func(name string) bool {
+		info, err := d.Lstat(name) // the second walk reports an error
+		if err == nil && info.Mode().IsRegular() && info.Size() > size {
+			large[name] = true
+		}
+		return large[name]
+	}, fn)
+	if err != nil {
+		return err
+	}
+	return d.readSome(func(name string) bool { return !large[name] }, fn)
+}
+
+func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error {
 	var dir, shelter string // of the last file
 	return d.walk(func(name string, err error) error {
+		if !takes(name) {
+			return nil
+		}
 		if err != nil {
 			return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 		}

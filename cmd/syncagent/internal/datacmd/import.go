@@ -173,7 +173,11 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		if err != nil {
 			return in, cli.ReadFailure("directory", name, err)
 		}
-		return writer.Input{Read: files.Read, Count: files.Count, Close: files.Close}, nil
+		in = writer.Input{Read: files.Read, Count: files.Count, Close: files.Close}
+		if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
+			in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
+		}
+		return in, nil
 	}
 	stream, err := env.Open("input", name)
 	if err != nil {
