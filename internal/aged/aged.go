@@ -31,8 +31,8 @@ type Host struct {
 
 // Write is a write that is not in a block yet.
 type Write struct {
-	write *record.Write
-	entry []byte // nil for a sighting or a mark
+	write   *record.Write
+	entries [][]byte // none for a sighting or a mark
 }
 
 // NewHost returns a host that was started at a time.
@@ -57,17 +57,33 @@ type Series struct {
 
 // Puts returns the writes of a series, the first at from and the last before until.
 func (h *Host) Puts(s Series, from, until time.Time) (writes []Write) {
-	tags := h.network.Tags(s.Path)
 	for at := from; at.Before(until); at = at.Add(s.Every) {
-		e := &record.Entry{Kind: record.KindPut, Path: s.Path, Value: []byte(s.Value)}
-		binary.BigEndian.PutUint64(e.Salt[:], uint64(at.UnixMilli()))
+		e := putOf(s.Path, s.Value)
 		if s.TTL != 0 {
 			e.Expires = uint64(at.Add(s.TTL).UnixMilli())
 		}
-		w := &record.Write{Author: h.Key, HLC: hlcOf(at), Slots: []record.Slot{{Entry: e.ID(), Tags: tags}}}
-		writes = append(writes, Write{w, e.Encode()})
+		w := h.newWrite(at)
+		h.add(&w, e, true)
+		writes = append(writes, w)
 	}
 	return writes
+}
+
+func putOf(path, value string) *record.Entry {
+	return &record.Entry{Kind: record.KindPut, Path: path, Value: []byte(value)}
+}
+
+func (h *Host) newWrite(at time.Time) Write {
+	return Write{write: &record.Write{Author: h.Key, HLC: hlcOf(at)}}
+}
+
+// add gives a write the slot of an entry, and the entry itself if the host still holds it.
+func (h *Host) add(w *Write, e *record.Entry, held bool) {
+	binary.BigEndian.PutUint64(e.Salt[:], uint64(w.write.HLC.Milli()))
+	w.write.Slots = append(w.write.Slots, record.Slot{Entry: e.ID(), Tags: h.network.Tags(e.Path)})
+	if held {
+		w.entries = append(w.entries, e.Encode())
+	}
 }
 
 // Invited returns the admission of the host by an invitation, and its heartbeats from then on.
@@ -104,9 +120,7 @@ func (h *Host) block(writes []Write) (p record.Parcel) {
 	b := h.last
 	for _, w := range writes {
 		b.Writes = append(b.Writes, w.write)
-		if w.entry != nil {
-			p.Entries = append(p.Entries, w.entry)
-		}
+		p.Entries = append(p.Entries, w.entries...)
 	}
 	links := []record.Digest{b.Prev}
 	if b.Seq == 1 {

@@ -31,7 +31,11 @@ const (
 )
 
 func ageStages() []stage {
-	return []stage{{[]job{{"age: day eight", 10 * time.Minute, dayEight}, {"age: a year", 10 * time.Minute, joinAfterAYear}}, together}}
+	return []stage{{[]job{
+		{"age: day eight", 10 * time.Minute, dayEight},
+		{"age: a year", 10 * time.Minute, joinAfterAYear},
+		{"age: deploys", 10 * time.Minute, joinAfterDeploys},
+	}, together}}
 }
 
 // agedHost is a stopped agent with a permanent invitation, by which generated hosts become members.

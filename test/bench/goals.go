@@ -41,6 +41,7 @@ var goals = []goal{
 	{"day eight processor", 1.5, "day one processor"},
 	{"day eight disk", 100, ""},
 	{"year sync", 10, ""},
+	{"deploys sync", 2, "additions sync"},
 }
 
 // verdicts returns a line for each goal whose figures were measured.

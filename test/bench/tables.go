@@ -93,6 +93,9 @@ func (r results) tables(n sizes) string {
 	row("the same on day one", r.show("s", "day one processor"))
 	row("day eight: disk, once the writers have compacted", r.show("MB", "day eight disk"))
 	row("first sync, "+commas(scaled(agedFleet))+" hosts after a year: processor time", r.show("s", "year sync"))
+	deletes := commas(scaled(agedDeploys) * deployFiles)
+	row("first sync, deploys with "+deletes+" file names: processor time; memory", r.show("s", "deploys sync")+"; "+r.show("MB", "deploys memory"))
+	row("first sync, as many values: processor time", r.show("s", "additions sync"))
 	return out.String()
 }
 
