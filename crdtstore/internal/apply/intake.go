@@ -75,13 +75,11 @@ func (t *Turn) touchOld() error {
 		if n > turnPaths/8 {
 			return nil
 		}
-		for _, key := range u.Paths {
-			p, err := t.path(key, false)
-			if err != nil {
-				return err
-			}
-			p.dirty = true
+		p, err := t.path(u.Path(), false) // settle goes on to its other paths
+		if err != nil {
+			return err
 		}
+		p.dirty = true
 	}
 	return nil
 }

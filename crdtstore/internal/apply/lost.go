@@ -50,7 +50,7 @@ func (t *Turn) giveUp() {
 		return
 	}
 	l.lost.looked = t.now
-	if !t.policy.Member(l.Self) || l.full != notFull || l.Refusals.any() {
+	if !t.policy.Member(l.Self) || l.full != notFull || l.Refusals.Any() {
 		return // the cause is here, and has its own alarm
 	}
 	others := slices.DeleteFunc(t.policy.Members(), func(k record.PublicKey) bool { return k == l.Self })
@@ -72,6 +72,9 @@ func (t *Turn) noteLost(p *pathState) {
 		if known && s.Version.Compare(reported) <= 0 {
 			stillWanted = true
 			break
+		}
+		if next := p.result.Next; next != nil && s.Version.Compare(next.Version) < 0 {
+			continue // a newer value is here, and only waits for the rest of its write
 		}
 		if want, ok := t.loop.Wants.GivenUp(p.key, s.Version); ok {
 			t.reportLost(want, p.result.Shown)

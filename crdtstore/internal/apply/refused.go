@@ -37,8 +37,8 @@ func (r *Refusals) Note(err error, now int64) {
 	}
 }
 
-// any reports whether the last write failed.
-func (r *Refusals) any() bool {
+// Any reports whether the last write failed.
+func (r *Refusals) Any() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.message != ""

@@ -14,6 +14,9 @@ import (
 	"syncagent/crdtstore/record"
 )
 
+// settlePaths is how many further paths a turn loads to find out which writes are ready. A write is always read to its end.
+const settlePaths = 2048
+
 // settle finds the verdict on every touched path, and the writes that become ready by it, until nothing changes. A
 // write that becomes ready can raise what its paths show, which can settle slots of other writes below. Only writes
 // that wait at one of the paths are looked at: a path may have slots of thousands of writes, and each of those may have
@@ -26,6 +29,7 @@ func (t *Turn) settle() error {
 			touched = append(touched, key)
 		}
 	}
+	mostPaths := len(t.paths) + settlePaths
 	for len(touched) > 0 {
 		waiting := map[record.ID]*missing.Write{} // those that need no longer wait at their path
 		for _, key := range touched {
@@ -43,6 +47,10 @@ func (t *Turn) settle() error {
 		touched = touched[:0]
 		for _, id := range slices.SortedFunc(maps.Keys(waiting), compareIDs) {
 			u := waiting[id]
+			if len(t.paths) > mostPaths { // all deploys of years may have waited at one index.html
+				t.loop.Wants.LookAgain(missing.Look{Path: u.Path()})
+				continue
+			}
 			ready, err := t.settled(u, rules)
 			if err != nil {
 				return err
@@ -60,12 +68,12 @@ func (t *Turn) settle() error {
 			}
 			t.size += cost
 			t.dropUnready(u)
-			for _, key := range u.Paths {
+			for i, key := range u.Paths {
 				p, err := t.path(key, false)
 				if err != nil {
 					return err
 				}
-				if !p.dirty {
+				if !p.dirty && !p.showsLater(u.Version(i)) {
 					p.dirty = true
 					touched = append(touched, key)
 				}
@@ -114,21 +122,28 @@ func (t *Turn) showCost(u *missing.Write) (int, error) {
 }
 
 // settled reports whether a write no longer waits for anything. It continues where the last call ended, and has to see
-// every slot before it returns true.
+// every slot before it returns true. It goes backwards, because a new write waits at the last slot that it lacks.
 func (t *Turn) settled(u *missing.Write, r *view.Rules) (bool, error) {
 	for range u.Paths {
 		ok, err := t.slotSettled(u, r)
 		if err != nil || !ok {
 			return false, err
 		}
-		t.loop.unready.WaitFor(u, (u.WaitsFor+1)%len(u.Paths))
+		t.loop.unready.WaitFor(u, (u.WaitsFor+len(u.Paths)-1)%len(u.Paths))
 	}
 	return true, nil
 }
 
 // slotSettled reports whether the slot that a write waits for is settled.
 func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
-	key, v := u.Path(), record.Version{HLC: u.HLC, Write: u.ID, Index: uint16(u.WaitsFor)}
+	key, v := u.Path(), u.Version(u.WaitsFor)
+	p, err := t.path(key, false)
+	if err == nil && !p.judged {
+		err = t.judge(p, r)
+	}
+	if err != nil || p.showsLater(v) { // then the slot need not be loaded, which may lie below thousands
+		return err == nil, err
+	}
 	p, s, err := t.slot(key, v)
 	if err != nil {
 		return false, err
@@ -144,11 +159,16 @@ func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
 	switch {
 	case r.Holds(s) || s.State == view.Void, !r.Reads(s), !r.Allowed(s):
 		return true, nil
-	case p.result.Shown != nil && p.result.Shown.Version.Compare(v) > 0:
+	case p.showsLater(v):
 		return true, nil
 	}
 	_, givenUp := t.loop.Wants.GivenUp(key, v)
 	return t.loop.released[u.ID] || givenUp && t.now-u.HLC.Milli() > view.Horizon.Milliseconds(), nil
+}
+
+// showsLater reports whether the last verdict of this turn shows a version above v. Then it does not depend on the write of v.
+func (p *pathState) showsLater(v record.Version) bool {
+	return p.result.Shown != nil && p.result.Shown.Version.Compare(v) > 0
 }
 
 // finish turns the verdicts into rows: slots, view, timers, feed, counters. It also notes what is missing.

@@ -50,11 +50,22 @@ func (l *List) GiveUp(others []record.PublicKey, now int64) {
 	for _, q := range []*queue{&l.small, &l.large} {
 		for range min(len(q.all), looksInARow*looksAtOnce) {
 			q.checked = (q.checked + 1) % len(q.all)
-			if o := q.all[q.checked]; !o.gone && !o.lost && o.hopeless(others, l.backlog, now) {
+			if o := q.all[q.checked]; !o.gone && !o.lost && o.hopeless(others, l.backlog, now) && !l.mayBeReplaced(o, now) {
 				l.giveUp(o)
 			}
 		}
 	}
+}
+
+// mayBeReplaced reports whether a host that catches up may be about to get a later version than that of an old want. No host keeps
+// what was replaced long ago, and that is no loss.
+func (l *List) mayBeReplaced(o *want, now int64) bool {
+	if !old(o.Version, now) {
+		return false
+	}
+	newest := l.byPath[o.PathKey][0]
+	unanswered := newest != o && !newest.lost && len(newest.refused) == 0
+	return unanswered || now-l.oldAdded <= patienceOld
 }
 
 // GiveUpAll gives up all wants at once, except those of the writes that still wait, and has their paths judged again.

@@ -107,6 +107,10 @@ func (o *want) expectedOf(connected []record.PublicKey, p *acl.Policy, now int64
 	if o.firstAsked != 0 && now-o.firstAsked > answerWithin {
 		return false
 	}
+	return o.hasHolderAmong(connected, p)
+}
+
+func (o *want) hasHolderAmong(connected []record.PublicKey, p *acl.Policy) bool {
 	return slices.ContainsFunc(connected, func(k record.PublicKey) bool {
 		return o.refused[k].times == 0 && (k == o.Author || p.MayRead(k, o.Tags))
 	})

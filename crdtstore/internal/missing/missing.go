@@ -51,19 +51,22 @@ const (
 
 // List holds what is missing.
 type List struct {
-	mu      sync.Mutex
-	byPath  map[record.Tag][]*want // highest version first
-	count   atomic.Int64           // changed under mu
-	lost    int                    // of them, given up
-	backlog int64                  // when the last wanted part of an old write came
-	small   queue                  // wants for entries
-	large   queue                  // wants for chunks
-	coming  map[record.ID]int64    // writes whose entries come unasked, and until when the others are not asked for
-	awaited map[chunks.Ref]int64   // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
-	added   bool                   // since the last call of AnyNew
+	mu       sync.Mutex
+	byPath   map[record.Tag][]*want // highest version first
+	count    atomic.Int64           // changed under mu
+	lost     int                    // of them, given up
+	backlog  int64                  // when the last wanted part of an old write came
+	oldAdded int64                  // when the last want for a part of an old write was added
+	small    queue                  // wants for entries
+	large    queue                  // wants for chunks
+	coming   map[record.ID]int64    // writes whose entries come unasked, and until when the others are not asked for
+	awaited  map[chunks.Ref]int64   // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
+	added    bool                   // since the last call of AnyNew
 
 	downloads map[record.ID]*download // by write
 	overtaken map[record.Tag]bool     // paths of which a version was abandoned
+	ended     []endedWant             // the oldest first, see large.go
+	noRoom    int64                   // when Large last found no room for chunks
 
 	has    func(path record.Tag, chunks ...record.ID) bool // all these chunks are here
 	again  []Look                                          // paths to judge again
@@ -182,6 +185,9 @@ func (l *List) add(s Slot) *want {
 	if o.Chunks != nil {
 		l.join(o)
 	}
+	if old(s.Version, s.Since) {
+		l.oldAdded = s.Since
+	}
 	l.added = true
 	l.noteComplete(o) // its last chunk may have come since the turn looked
 	return o
@@ -192,6 +198,7 @@ func (l *List) drop(o *want) {
 	l.setLost(o, false)
 	if o.Chunks != nil {
 		l.leave(o)
+		l.noteEnded(o)
 	}
 }
 
@@ -402,6 +409,9 @@ func (l *List) ForgetTimes(now int64) {
 		d.moved = now
 	}
 	l.backlog = 0
+	l.oldAdded = 0
+	l.noRoom = 0
+	l.ended = nil
 	clear(l.coming)
 	clear(l.awaited)
 	l.added = true

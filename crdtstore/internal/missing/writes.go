@@ -22,6 +22,11 @@ type Write struct {
 // Path returns the path whose change may end the wait.
 func (w *Write) Path() record.Tag { return w.Paths[w.WaitsFor] }
 
+// Version returns that of a slot of the write.
+func (w *Write) Version(slot int) record.Version {
+	return record.Version{HLC: w.HLC, Write: w.ID, Index: uint16(slot)}
+}
+
 // Encode returns the value of the row of a write.
 func (w *Write) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(w.HLC))

@@ -58,9 +58,16 @@ func (r *Rules) Shows(s *Slot) bool {
 	return r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
 }
 
+// replacedLongAgo reports whether an entry has left the history because of a later slot, which may be nil. To ask for it would be in
+// vain, and its write is settled as soon as the later one is. Deploys with changing file names leave tens of thousands of these.
+func (r *Rules) replacedLongAgo(s, by *Slot) bool {
+	return by != nil && !s.Has() && r.Now-by.Version.HLC.Milli() > max(r.History, Horizon).Milliseconds()
+}
+
 // Verdict is what resolve finds for one path.
 type Verdict struct {
 	Shown *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
+	Next  *Slot   // lowest slot above Shown that only waits for the rest of its write; nil if none
 	Wants []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
 	Drops []*Slot // entries that need not be kept
 	// History has the superseded entries that are kept, highest first.
@@ -123,8 +130,10 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 			if s.Partial && !s.Over(r.Now) || s.LacksEntry(r.Now) {
 				out.Wants = append(out.Wants, s)
 			}
+		case out.Shown == nil && r.Holds(s):
+			out.Next = s
 		case out.Shown == nil:
-			if !r.Holds(s) {
+			if !r.replacedLongAgo(s, out.Next) {
 				out.Wants = append(out.Wants, s)
 				out.Expires(s, r.Now)
 			}
