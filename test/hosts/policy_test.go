@@ -28,8 +28,8 @@ func TestPolicy(t *testing.T) {
 			then: "web3: ! syncagent acl can web2 read /certs\nweb3: syncagent get /certs/late | grep yes",
 		},
 		example{
-			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
-			then: "web1: syncagent history /certs/web/tls.key | grep deploy",
+			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1",
+			then: "web1: syncagent history /config/release | grep deploy",
 		},
 	)
 	r.read("docs/policy-rules.md",
