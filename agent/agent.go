@@ -454,7 +454,7 @@ func (r *running) responder() fleet.Responder {
 }
 
 func (r *running) ownStore() staging.Store {
-	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts).WithRenewals(r.renewals)
+	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts).WithRenewals(r.renewals).WithPeers(r.node.Connected)
 }
 
 func (r *running) disk() alarm.Disk {

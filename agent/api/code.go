@@ -66,7 +66,8 @@ var answers = map[Code]struct {
 	CodeReadsLess: {connect.CodePermissionDenied, http.StatusForbidden, "ask an agent that may read all of the prefix"},
 	CodeTooLarge:  {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
 	CodeClock: {connect.CodeUnavailable, http.StatusServiceUnavailable,
-		"if the clock of the agent's host is right, run syncagent doctor --reset-clock there; else fix its time service"},
+		"compare the clocks of the agent's host and its peers (date -u), and fix the time service where it is wrong; " +
+			"if all are right, run syncagent doctor --reset-clock there"},
 	CodeOldVersion: {connect.CodeFailedPrecondition, http.StatusServiceUnavailable,
 		"install the version of syncagent that the other hosts run"},
 	CodeDiskFull: {connect.CodeResourceExhausted, http.StatusInsufficientStorage,

@@ -222,6 +222,8 @@ func heldBecause(m *apiv1.Mirror) string {
 		return "too many files would be removed at once"
 	case cause.Retained:
 		return "its files are no longer in the store, but nobody deleted them"
+	case cause.NoRoom:
+		return "its change waits for a large file, and the disk has no room for that"
 	case cause.Stopped:
 		return "another host has stopped the change"
 	}

@@ -24,6 +24,8 @@ type Store struct {
 
 	renewals *renewal.Table // nil: every version is a change
 	steady   bool           // see Steady
+
+	connected func(record.PublicKey) bool // nil: the store has no network
 }
 
 // New returns the store of an agent as it is. Synced reports whether the agent has synced with another member since its start. Taken may
@@ -36,6 +38,20 @@ func New(s *crdtstore.Store, self record.PublicKey, synced func() bool, taken *T
 func (s Store) WithRenewals(t *renewal.Table) Store {
 	s.renewals = t
 	return s
+}
+
+// WithPeers returns the store with a function that says which members are connected. IncomingBelow needs it.
+func (s Store) WithPeers(connected func(record.PublicKey) bool) Store {
+	s.connected = connected
+	return s
+}
+
+// IncomingBelow returns the large values below a prefix that are on their way.
+func (s Store) IncomingBelow(prefix string) ([]crdtstore.Incoming, error) {
+	if s.connected == nil {
+		return nil, nil
+	}
+	return s.Incoming(prefix, s.connected)
 }
 
 // Steady returns the store with each renewed value under its first version. It is for mirrors that publish: they take no rollouts.

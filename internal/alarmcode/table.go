@@ -153,7 +153,8 @@ var (
 	DiskFull = define(Kind{
 		Code: "disk-full", Urgency: refusesWrites,
 		Means: "less than store.min_free is left: the agent refuses puts and large values, and below half of it all data from other agents",
-		Hint:  "free space on the disk of data_dir, or lower store.min_free; if data_dir is large, syncagent history / shows who writes much",
+		Hint: "free space on the disk of data_dir, or lower store.min_free; if data_dir is large, syncagent history / shows who writes " +
+			"much, and syncagent doctor --scrub, followed by a restart of the agent, frees the space of replaced values",
 	})
 	NotStored = define(Kind{
 		Code: "not-stored", Urgency: refusesWrites, OwnRule: true,
@@ -287,7 +288,8 @@ var (
 	MirrorHeld = define(Kind{
 		Code: "mirror-held", Urgency: oldFiles,
 		Means: "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the " +
-			"policy no longer lets this host read them, or another host stopped a change that spreads in waves",
+			"policy no longer lets this host read them, another host stopped a change that spreads in waves, or there is no room for " +
+			"one of its large files",
 		Hint: "repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or " +
 			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
 			"(--all-hosts: on every host)",
@@ -296,6 +298,8 @@ var (
 				"this host publishes; if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
 			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
+			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
+				"without that file: syncagent mirror confirm NAME",
 			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
 				"there says why; if a check refused it, run the check there by hand, since a local file may be the cause; " +
 				"only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",

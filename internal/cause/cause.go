@@ -10,6 +10,7 @@ const (
 	Removals = "removals" // too many files would go at once
 	Retained = "retained" // the store no longer shows values that nobody deleted
 	Stopped  = "stopped"  // another host has stopped the change
+	NoRoom   = "no-room"  // the change waits for a large value that the store has no room for
 	Edited   = "edited"   // the check refuses to undo a local edit
 )
 

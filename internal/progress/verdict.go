@@ -59,6 +59,7 @@ const (
 	FaultHeld                     // no host has refused the change, but it needs a confirmation or the end of a rollout
 	FaultMirror                   // the whole mirror does not follow the store
 	FaultRemoval                  // the file stays because too many were deleted at once; a new value ends that
+	FaultNoRoom                   // the change waits for a large value that the store has no room for; no command has seen it
 )
 
 // Holds reports whether the version has not had its turn. The text of such a fault says nothing about the file or its content.

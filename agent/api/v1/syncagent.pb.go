@@ -1658,7 +1658,9 @@ func (x *HistoryResponse) GetHosts() map[string]string {
 type KnownRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1000.
-	Versions      []*KnownRequest_Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []*KnownRequest_Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	// A prefix: also name the large values below it that are on their way.
+	IncomingBelow string `protobuf:"bytes,2,opt,name=incoming_below,json=incomingBelow,proto3" json:"incoming_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1700,8 +1702,17 @@ func (x *KnownRequest) GetVersions() []*KnownRequest_Version {
 	return nil
 }
 
+func (x *KnownRequest) GetIncomingBelow() string {
+	if x != nil {
+		return x.IncomingBelow
+	}
+	return ""
+}
+
 type KnownResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// With incoming_below: up to 2,000 that the caller may read, without those that no reachable host seems to have.
+	Incoming []*KnownResponse_Incoming `protobuf:"bytes,2,rep,name=incoming,proto3" json:"incoming,omitempty"`
 	// In the order of the request.
 	Answers       []*KnownResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1736,6 +1747,13 @@ func (x *KnownResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use KnownResponse.ProtoReflect.Descriptor instead.
 func (*KnownResponse) Descriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *KnownResponse) GetIncoming() []*KnownResponse_Incoming {
+	if x != nil {
+		return x.Incoming
+	}
+	return nil
 }
 
 func (x *KnownResponse) GetAnswers() []*KnownResponse_Answer {
@@ -3236,8 +3254,10 @@ type Event struct {
 	// Resume after this event with it.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Further events of the same write follow.
-	More          bool   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	Entry         *Entry `protobuf:"bytes,4,opt,name=entry,proto3" json:"entry,omitempty"`
+	More  bool   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	Entry *Entry `protobuf:"bytes,4,opt,name=entry,proto3" json:"entry,omitempty"`
+	// Only with durable: this change may have overtaken a large value. KnownRequest.incoming_below names those.
+	Incoming      bool `protobuf:"varint,5,opt,name=incoming,proto3" json:"incoming,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3298,6 +3318,13 @@ func (x *Event) GetEntry() *Entry {
 		return x.Entry
 	}
 	return nil
+}
+
+func (x *Event) GetIncoming() bool {
+	if x != nil {
+		return x.Incoming
+	}
+	return false
 }
 
 type StatusRequest struct {
@@ -10764,6 +10791,77 @@ func (x *KnownRequest_Version) GetVersion() string {
 	return ""
 }
 
+// A large value that is on its way to this agent, or was until lately.
+type KnownResponse_Incoming struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Path    string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The disk is too full for it, or refuses it.
+	NoRoom bool `protobuf:"varint,3,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"`
+	// The path shows this version now. A watch may have yet to report it.
+	Arrived       bool `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownResponse_Incoming) Reset() {
+	*x = KnownResponse_Incoming{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownResponse_Incoming) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownResponse_Incoming) ProtoMessage() {}
+
+func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownResponse_Incoming.ProtoReflect.Descriptor instead.
+func (*KnownResponse_Incoming) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13, 0}
+}
+
+func (x *KnownResponse_Incoming) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *KnownResponse_Incoming) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *KnownResponse_Incoming) GetNoRoom() bool {
+	if x != nil {
+		return x.NoRoom
+	}
+	return false
+}
+
+func (x *KnownResponse_Incoming) GetArrived() bool {
+	if x != nil {
+		return x.Arrived
+	}
+	return false
+}
+
 type KnownResponse_Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version, or a later one of the path, is here and ready; or the path is not for the caller.
@@ -10798,7 +10896,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10810,7 +10908,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10823,7 +10921,7 @@ func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownResponse_Answer.ProtoReflect.Descriptor instead.
 func (*KnownResponse_Answer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13, 1}
 }
 
 func (x *KnownResponse_Answer) GetKnown() bool {
@@ -11022,14 +11120,21 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"HostsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x01\n" +
 	"\fKnownRequest\x12>\n" +
-	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x1a7\n" +
+	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x12%\n" +
+	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xe3\x03\n" +
-	"\rKnownResponse\x12<\n" +
-	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x93\x03\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\x92\x05\n" +
+	"\rKnownResponse\x12@\n" +
+	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
+	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1ak\n" +
+	"\bIncoming\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
+	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
+	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\x93\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -11168,12 +11273,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06values\x18\x03 \x01(\bR\x06values\x12\x18\n" +
 	"\adurable\x18\x04 \x01(\bR\adurable\"<\n" +
 	"\rWatchResponse\x12+\n" +
-	"\x06events\x18\x01 \x03(\v2\x13.syncagent.v1.EventR\x06events\"\x8b\x01\n" +
+	"\x06events\x18\x01 \x03(\v2\x13.syncagent.v1.EventR\x06events\"\xa7\x01\n" +
 	"\x05Event\x12+\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x17.syncagent.v1.EventTypeR\x04type\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12)\n" +
-	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x0f\n" +
+	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\x12\x1a\n" +
+	"\bincoming\x18\x05 \x01(\bR\bincoming\"\x0f\n" +
 	"\rStatusRequest\"\xc0\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
@@ -11923,7 +12029,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 133)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -12066,18 +12172,19 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaitingHost)(nil),                // 138: syncagent.v1.WaitingHost
 	nil,                                // 139: syncagent.v1.HistoryResponse.HostsEntry
 	(*KnownRequest_Version)(nil),       // 140: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 141: syncagent.v1.KnownResponse.Answer
-	nil,                                // 142: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 143: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 144: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 145: google.protobuf.MethodOptions
+	(*KnownResponse_Incoming)(nil),     // 141: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 142: syncagent.v1.KnownResponse.Answer
+	nil,                                // 143: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 144: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 145: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 146: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	143, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	143, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	143, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	144, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	144, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	144, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	144, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	145, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -12088,208 +12195,209 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
 	139, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
 	140, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	141, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	144, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
-	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
-	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	144, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	108, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	12,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 25: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	12,  // 26: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	38,  // 27: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	44,  // 28: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 29: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	12,  // 30: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	53,  // 31: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	54,  // 32: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	55,  // 33: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	57,  // 34: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	53,  // 37: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	143, // 38: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	47,  // 39: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	143, // 40: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	56,  // 41: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	9,   // 42: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	54,  // 43: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	144, // 44: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	143, // 45: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	82,  // 46: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	85,  // 47: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	83,  // 48: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	84,  // 49: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	90,  // 50: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	85,  // 51: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	143, // 52: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	99,  // 53: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	98,  // 54: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	94,  // 55: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	95,  // 56: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	96,  // 57: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	97,  // 58: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	97,  // 59: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	93,  // 60: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	98,  // 61: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	12,  // 62: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	12,  // 63: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	143, // 64: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	102, // 65: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	12,  // 66: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	106, // 67: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 68: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 69: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	13,  // 70: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	33,  // 71: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	108, // 72: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	12,  // 73: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	144, // 74: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	113, // 75: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 76: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	114, // 77: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 78: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	143, // 79: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	53,  // 80: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	138, // 81: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	119, // 82: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	118, // 83: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	115, // 84: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	142, // 85: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	143, // 86: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	129, // 87: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	117, // 88: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	10,  // 89: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	120, // 90: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	129, // 91: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 92: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 93: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	135, // 94: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	133, // 95: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	129, // 96: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	129, // 97: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	124, // 98: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	129, // 99: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	122, // 100: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	123, // 101: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 102: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 103: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	129, // 104: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	129, // 105: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	128, // 106: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	125, // 107: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	127, // 108: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	127, // 109: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	127, // 110: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	129, // 111: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	134, // 112: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	132, // 113: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	130, // 114: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	129, // 115: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	128, // 116: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	126, // 117: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	130, // 118: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	129, // 119: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 120: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 121: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	103, // 122: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 123: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 124: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	138, // 125: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	143, // 126: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 127: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	143, // 128: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	143, // 129: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	145, // 130: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 131: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 132: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 133: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 134: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 135: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 136: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 137: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 138: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 139: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 140: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 141: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 142: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 143: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	107, // 144: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	109, // 145: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 146: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 147: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 148: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 149: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 150: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 151: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 152: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 153: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 154: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	104, // 155: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 156: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 157: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 158: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 159: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	121, // 160: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 161: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 162: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 163: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	111, // 164: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	136, // 165: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 166: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 167: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 168: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 169: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 170: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	100, // 171: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 172: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 173: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 174: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 175: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 176: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 177: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 178: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 179: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 180: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 181: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 182: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 183: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 184: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	110, // 185: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 186: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 187: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 188: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 189: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 190: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 191: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 192: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 193: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 194: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	105, // 195: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 196: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 197: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 198: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 199: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	131, // 200: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 201: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 202: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 203: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	112, // 204: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	137, // 205: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 206: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 207: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 208: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 209: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 210: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	101, // 211: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	172, // [172:212] is the sub-list for method output_type
-	132, // [132:172] is the sub-list for method input_type
-	131, // [131:132] is the sub-list for extension type_name
-	130, // [130:131] is the sub-list for extension extendee
-	0,   // [0:130] is the sub-list for field type_name
+	141, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	142, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	145, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
+	27,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
+	145, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	27,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	108, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	34,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	12,  // 25: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 26: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	12,  // 27: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	38,  // 28: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	44,  // 29: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 30: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	12,  // 31: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	53,  // 32: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	54,  // 33: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	55,  // 34: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	57,  // 35: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	52,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	47,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	53,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	144, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	47,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	144, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	56,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	54,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	145, // 45: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	144, // 46: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	82,  // 47: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	85,  // 48: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	83,  // 49: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	84,  // 50: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	90,  // 51: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	85,  // 52: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	144, // 53: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	99,  // 54: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	98,  // 55: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	94,  // 56: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	95,  // 57: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	96,  // 58: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	97,  // 59: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	97,  // 60: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	93,  // 61: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	98,  // 62: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	12,  // 63: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	12,  // 64: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	144, // 65: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	102, // 66: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	12,  // 67: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	106, // 68: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 69: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 70: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	13,  // 71: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	33,  // 72: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	108, // 73: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	12,  // 74: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	145, // 75: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	113, // 76: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 77: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	114, // 78: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 79: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	144, // 80: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	53,  // 81: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	138, // 82: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	119, // 83: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	118, // 84: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	115, // 85: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	143, // 86: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	144, // 87: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	129, // 88: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	117, // 89: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	10,  // 90: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	120, // 91: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	129, // 92: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 93: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 94: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	135, // 95: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	133, // 96: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	129, // 97: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	129, // 98: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	124, // 99: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	129, // 100: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 101: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	123, // 102: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 103: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 104: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	129, // 105: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	129, // 106: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	128, // 107: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	125, // 108: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	127, // 109: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	127, // 110: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	127, // 111: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	129, // 112: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	134, // 113: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	132, // 114: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	130, // 115: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	129, // 116: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	128, // 117: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	126, // 118: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	130, // 119: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	129, // 120: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	64,  // 121: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 122: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	103, // 123: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 124: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 125: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	138, // 126: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	144, // 127: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 128: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	144, // 129: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	144, // 130: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	146, // 131: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 132: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 133: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 134: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 135: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 136: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 137: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 138: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 139: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 140: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 141: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 142: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 143: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 144: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	107, // 145: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	109, // 146: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 147: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 148: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 149: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 150: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 151: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 152: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 153: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 154: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 155: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	104, // 156: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 157: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 158: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 159: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 160: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	121, // 161: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 162: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 163: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 164: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	111, // 165: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	136, // 166: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 167: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 168: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 169: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 170: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 171: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	100, // 172: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 173: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 174: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 175: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 176: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 177: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 178: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 179: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 180: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 181: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 182: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 183: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 184: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 185: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	110, // 186: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 187: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 188: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 189: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 190: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 191: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 192: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 193: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 194: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 195: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	105, // 196: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 197: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 198: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 199: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 200: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	131, // 201: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 202: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 203: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 204: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	112, // 205: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	137, // 206: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 207: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 208: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 209: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 210: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 211: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	101, // 212: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	173, // [173:213] is the sub-list for method output_type
+	133, // [133:173] is the sub-list for method input_type
+	132, // [132:133] is the sub-list for extension type_name
+	131, // [131:132] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -12318,7 +12426,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   132,
+			NumMessages:   133,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

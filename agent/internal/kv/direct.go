@@ -94,7 +94,11 @@ func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Rea
 func (d *Direct) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	var l Labels
 	o := crdtstore.WatchOptions{Prefixes: r.GetPrefixes(), Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable(), Reached: reached}
-	return d.service.Store.Watch(ctx, o, func(e crdtstore.Event) error { return fn(l.event(&e)) })
+	return d.service.Store.Watch(ctx, o, func(e crdtstore.Event) error {
+		event := l.event(&e)
+		event.Incoming = o.Durable && anyIncoming(d.service.Store)
+		return fn(event)
+	})
 }
 
 // View calls fn with a Direct whose reads are all of one state of the store, and returns the cursor of that state. Fn may make one

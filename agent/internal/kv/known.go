@@ -26,7 +26,11 @@ func (s *Service) Known(ctx context.Context, r *connect.Request[apiv1.KnownReque
 		return nil, crdtstore.ErrNoPolicy
 	}
 	answers, err := s.known(ctx, p, asked)
-	return Respond(&apiv1.KnownResponse{Answers: answers}, err)
+	if err != nil {
+		return nil, err
+	}
+	incoming, err := s.incoming(ctx, r.Msg.GetIncomingBelow())
+	return Respond(&apiv1.KnownResponse{Answers: answers, Incoming: incoming}, err)
 }
 
 func (s *Service) known(ctx context.Context, p *acl.Policy, asked []*apiv1.KnownRequest_Version) (answers []*apiv1.KnownResponse_Answer, err error) {

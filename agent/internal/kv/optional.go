@@ -16,6 +16,7 @@ type (
 		Store
 		modeKeeper
 		newStore
+		receiver
 	}
 	// FullSnapshot is a Snapshot of that store.
 	FullSnapshot interface {

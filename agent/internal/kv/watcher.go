@@ -22,6 +22,7 @@ type watcher struct {
 	store   Store
 	out     func(*apiv1.WatchResponse) error
 	synced  bool
+	durable bool
 	labels  Labels
 	message *apiv1.WatchResponse
 	size    int
@@ -44,6 +45,7 @@ var errOtherRights = errors.New("rights changed")
 func (w *watcher) run(o crdtstore.WatchOptions) error {
 	cursor, mark, _ := strings.Cut(o.Since, ".")
 	o.Since, w.synced = cursor, cursor != ""
+	w.durable = o.Durable
 	again := o.Since != "" && mark != w.caller.Mark
 	w.prefixes, w.policy = o.Prefixes, w.store.Policy()
 	w.outdated = !w.all && o.Since != "" && !w.samePolicySince(o.Since)
@@ -112,7 +114,9 @@ func (w *watcher) event(e crdtstore.Event) error {
 	if !hidden {
 		e.Item.Value = bytes.Clone(e.Item.Value) // the store's until this returns
 		e.Cursor = cursorFor(w.caller, e.Cursor)
-		w.message.Events = append(w.message.Events, w.labels.event(&e))
+		event := w.labels.event(&e)
+		event.Incoming = w.durable && anyIncoming(w.store)
+		w.message.Events = append(w.message.Events, event)
 		w.size += len(e.Item.Path) + len(e.Item.Value) + 320
 	} else if n := len(w.message.Events); n > 0 { // the write's last event was not for this caller
 		last := w.message.Events[n-1]
