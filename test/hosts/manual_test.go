@@ -9,6 +9,11 @@ func TestManual(t *testing.T) {
 	r.read("docs/import-export.md",
 		example{begins: "syncagent import ./data", on: "web1", before: "web1: mkdir data; echo 1 >data/a", then: "web2: syncagent get /data/a | grep 1"},
 		example{begins: "git archive", except: "test/hosts/certificates_test.go has links of certbot; git is not on these hosts, so examples.txtar types that line"},
+		example{
+			begins: "syncagent import ./site", on: "web1",
+			before: "web1: mkdir site; echo 1 >site/vendor-1.js; syncagent import site /site; rm site/*; head -c 400000 /dev/zero >site/vendor-2.js; echo 2 >site/index.html",
+			then:   "web2: syncagent ls /site | xargs | grep -x '/site/index.html /site/vendor-2.js'",
+		},
 		example{begins: "consul kv export", except: "cmd/syncagent/testdata has what these programs print"},
 		example{begins: "syncagent export /certs", on: "web1", before: "web1: echo key | syncagent put /certs/web/tls.key -", with: map[string]string{"ssh other tar -x": "tar -t"}, then: "web1: grep key certs/web/tls.key; test -s certs.tar.gz; test -s certs.jsonl"},
 	)
