@@ -45,6 +45,9 @@ const (
 	applicationsTest    = "TestApplications"
 )
 
+// extraPackages are those that a test needs beside the system, unless it runs with -short.
+var extraPackages = map[string]string{applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki"}
+
 // base has the layers of the system that all hosts begin with, as an overlay mount names them. It is empty if none can be started.
 var base = os.Getenv("HOSTS_BASE")
 
@@ -131,14 +134,14 @@ mv -T "$new" "$4" || rm -r "$new" # another run was faster`, "sh", packages, rel
 	return dir, nil
 }
 
-// withApplications returns the layers of a system that also has applicationPackages. The new one is kept beside the system.
-func withApplications(system string) (layers string, err error) {
-	dir := fmt.Sprintf("%s-%08x", system, crc32.ChecksumIEEE([]byte(applicationPackages)))
+// withApplications returns the layers of a system that has more packages. The new one is kept beside the system.
+func withApplications(system, more string) (layers string, err error) {
+	dir := fmt.Sprintf("%s-%08x", system, crc32.ChecksumIEEE([]byte(more)))
 	layers = dir + ":" + system
 	if _, err := os.Stat(dir); err == nil {
 		return layers, nil
 	}
-	fmt.Println("installing", applicationPackages)
+	fmt.Println("installing", more)
 	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
 mkdir -m 755 /mnt/upper /mnt/work /mnt/root
 mount -t overlay overlay -o "lowerdir=$2,upperdir=/mnt/upper,workdir=/mnt/work" /mnt/root
@@ -154,7 +157,7 @@ env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noni
 	rm /usr/sbin/policy-rc.d' sh "$1" >/mnt/log 2>&1 || { tail -n 20 /mnt/log; exit 1; }
 new=$(mktemp -d "$3.XXXXXX")
 cp -a /mnt/upper/. "$new"
-mv -T "$new" "$3" || rm -r "$new" # another run was faster`, "sh", applicationPackages, system, dir)
+mv -T "$new" "$3" || rm -r "$new" # another run was faster`, "sh", more, system, dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("install the applications: %w: %s", err, out)
 	}
@@ -184,14 +187,14 @@ func runApart() error {
 	}
 	usual := sync.OnceValues(func() (string, error) { return installed(plain, system, filepath.Join(scratch, "usual")) })
 	layersOf := func(test string) (string, error) {
-		if test != applicationsTest || testing.Short() {
+		if extraPackages[test] == "" || testing.Short() {
 			return usual()
 		}
-		larger, err := withApplications(system)
+		larger, err := withApplications(system, extraPackages[test])
 		if err != nil {
 			return "", err
 		}
-		return installed(plain, larger, filepath.Join(scratch, "applications"))
+		return installed(plain, larger, filepath.Join(scratch, test))
 	}
 	var tests errgroup.Group
 	tests.SetLimit(*atOnce)
