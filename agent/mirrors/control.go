@@ -52,6 +52,7 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 		return nil, err
 	}
 	r := &apiv1.ConfirmMirrorResponse{}
+	var due dueDeletes
 	if mayWrite != nil { // first, so that nothing is removed if it is denied
 		list, err := one.do(ctx, &apiv1.MirrorCommand{ListHeld: true})
 		if err != nil {
@@ -62,6 +63,10 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 			return nil, err
 		}
 		r.AllHosts = int64(n)
+		due, err = findDueDeletes(s.o.Store.Store, one.direction(), list.GetHeld())
+		if err != nil {
+			return nil, err
+		}
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
 	r.Removals, r.Changes, r.Released = done.GetRemovals(), done.GetChanges(), done.GetReleased()
@@ -69,6 +74,9 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 	}
 	if err == nil {
+		var deleted int64
+		deleted, err = due.confirm(ctx, s.o.Store.Store)
+		r.AllHosts += deleted
 		s.o.Log.Info("somebody confirmed what a mirror held back", "mirror", title, "caller", access.CallerOf(ctx).Name, "removals", r.GetRemovals(),
 			"changes", r.GetChanges(), "released", r.GetReleased(), "for_all", r.GetAllHosts())
 	}
@@ -152,7 +160,10 @@ func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
 type controlled interface {
 	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
 	waiting() []mirror.Planned // for other hosts, or refused
+	direction() string         // its mode
 }
+
+func (one *Mirror) direction() string { return one.mode }
 
 func (one *Mirror) waiting() []mirror.Planned {
 	return one.valuesOf(append(one.Waiting(), one.Refused()...))
@@ -224,7 +235,7 @@ const confirmedPerWrite = 250
 
 // confirmForAll tells all hosts that somebody wants paths gone that were deleted, so that their mirrors do not hold them, and that
 // values which wait for other hosts may go live everywhere. It returns the number of paths, without removals of those that the store
-// still shows: they are a matter of this host.
+// still shows: see dueDeletes.
 func confirmForAll(ctx context.Context, store staging.Store, held []string, waiting []mirror.Planned, mayWrite func(string) bool) (confirmed int, err error) {
 	paths, waits := held, map[string]bool{}
 	for _, p := range waiting {

@@ -176,7 +176,7 @@ func (s *services) running(name string) (controlled, []string) {
 	if one == nil {
 		return nil, names
 	}
-	return runningService{one.slot, one.changes}, nil
+	return runningService{one.slot, one.changes, one.Mode}, nil
 }
 
 // confirmEnd has the agent forget a service that does not run, and others with that directory that do not.

@@ -90,7 +90,10 @@ func (s *commandSlot) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.Mi
 type runningService struct {
 	*commandSlot
 	lacks changes
+	mode  string
 }
+
+func (r runningService) direction() string { return r.mode }
 
 func (r runningService) waiting() []mirror.Planned {
 	return slices.Concat(r.lacks.waiting, r.lacks.refused)
