@@ -153,6 +153,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	}
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
+	o.Conflicts = one.askConflicts
 	if s.poll > 0 {
 		o.Recheck, o.NoWatch = s.poll, true
 	}

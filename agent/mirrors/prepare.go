@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
@@ -97,12 +98,19 @@ func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) 
 	if n := len(r.GetPrepare().GetMissing()); n > api.MaxKnown {
 		return nil, kv.BadRequest("missing: want at most %d, not %d", api.MaxKnown, n)
 	}
+	if q := r.GetPrepare().GetConflicts(); q != nil {
+		caller, rights := access.CallerOf(ctx), s.o.Store.Policy()
+		return s.conflicts.serve(ctx, q, func(path string) bool { return caller.MayRead(rights, path) })
+	}
 	return s.prepare(ctx, r)
 }
 
 // prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first. A
-// question about expired values is answered at once.
+// question about expired values or conflicts is answered at once.
 func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if q := r.GetPrepare().GetConflicts(); q != nil {
+		return s.conflicts.serve(ctx, q, func(string) bool { return true })
+	}
 	if missing := r.GetPrepare().GetMissing(); len(missing) > 0 {
 		kept, err := s.silence.keep(ctx, missing)
 		return &apiv1.ReportMirrorResponse{Kept: kept}, err

@@ -73,6 +73,8 @@ type Set struct {
 	raised   alarmTexts  // at the last look
 	left     atomic.Bool // see SayLeft
 
+	conflicts *conflicts
+
 	changing sync.Mutex     // held while next is made
 	config   *config.Config // from which next, or else now, was made
 
@@ -90,6 +92,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
 	s.pauses = openPauses(filepath.Join(c.DataDir, "pauses.json"), o.Log)
+	s.conflicts = openConflicts(o, filepath.Join(c.DataDir, "conflicts.json"))
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
@@ -98,6 +101,9 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s.services.taken = s.titles
 	s.now, err = s.build(c)
+	if err == nil {
+		s.sharePrefixes()
+	}
 	return s, err
 }
 
@@ -195,6 +201,7 @@ func (s *Set) Run(ctx context.Context) error {
 	}{
 		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
+		{dropInterval, s.sharePrefixes}, {dropInterval, func() { s.conflicts.expire(ctx) }},
 	} {
 		all.Go(func() error {
 			for pause.ForBeat(ctx, look.every) {

@@ -172,6 +172,8 @@ func (s *service) status() *apiv1.StatusResponse {
 	if len(r.Joining) == 0 { // these lines name the same addresses
 		r.Notices = append(r.Notices, s.cutOff()...)
 	}
+	conflicts, _ := s.conflicts()
+	r.Notices = append(r.Notices, conflicts...)
 	if h := s.Store.History(); !h.Measured.IsZero() {
 		r.OwnHistory = ownHistory(h)
 	}

@@ -98,6 +98,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 	}
+	_, conflicts := c.s.conflicts()
+	metric("mirror_conflicts_total", "Changes in mode both that lost to one whose author had not seen them, as reported by this host.", float64(conflicts))
 	var runs, failing, pending float64
 	for _, t := range s.GetTriggers() {
 		runs += float64(t.GetRuns())

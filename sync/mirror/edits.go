@@ -44,7 +44,9 @@ type editGuard struct {
 type dryRun func(context.Context, []plan.Item) (r trigger.Result, seen bool)
 
 // checksUndos reports whether a check can judge an undo before the edit is lost.
-func (o *Options) checksUndos() bool { return o.Mode == ModePull && len(o.Check) > 0 && !o.CheckInPlace }
+func (o *Options) checksUndos() bool {
+	return o.Mode == ModePull && len(o.Check) > 0 && !o.CheckInPlace
+}
 
 // load reads the decisions of earlier sessions. If they are lost, the check judges the edits again.
 func (g *editGuard) load() {

@@ -42,6 +42,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		if err := s.tidy(); err != nil {
 			return err
 		}
+		s.conflicts.collect(ctx)
 		complete := s.todo.outdatedWrites() == 0 && !s.settler.unsettled()
 		givesUp := s.todo.outdatedWrites() > 0 && passes > maxPasses
 		if complete || givesUp {
@@ -149,6 +150,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			expired = time.After(time.Until(now.NextExpiry))
 		}
 	wait:
+		s.conflicts.collect(ctx)
 		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:

@@ -87,6 +87,8 @@
 //	fetcher      reads from the source                                   fetch.go
 //	settler      local changes that are not complete yet                 push_quiet.go
 //	mountGuard   file systems that come and go below the root            mounts.go
+//	rescuer      saves edits that have lost a conflict                   conflicts_save.go
+//	conflicts    finds such edits, and has the agent report them         conflicts.go
 //	publisher    writes local changes to the source                      push.go
 //	commands     starts check, trial and probe                           commands.go
 //	loader       runs the trial, and the runs that are owed              owed.go

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/conflict"
 	"syncagent/internal/filemode"
 	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/check"
@@ -56,8 +57,8 @@ type Options struct {
 	Swap  Swap // empty means SwapFiles; SwapDirectory is for ModePull only
 	// PreserveMode makes the permission bits of files part of what is put, as ModeOf says.
 	PreserveMode bool
-	// ConflictCopy is, if not empty, what this host calls itself: in ModeBoth a local edit that loses is put beside its
-	// path, under a name with it and the time, and not only kept in the history.
+	// ConflictCopy is, if not empty, what this host calls itself: in ModeBoth an edit that loses is put beside its
+	// path, under a name with its host and time, and not only kept in the history.
 	ConflictCopy string
 	// Check is a program and its arguments that looks at changes before they go live, in a directory of its own that
 	// holds all files after the change. If it fails the old files stay, and it is tried again later.
@@ -80,6 +81,9 @@ type Options struct {
 	// that version; a zero one is no file. Known is false if no such host answers. An error keeps a new directory empty, and is
 	// shown as the reason. It may block, and may be nil.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
+	// Conflicts is how a mirror in ModeBoth talks with its agent about conflicts. If it is nil, or fails with errors.ErrUnsupported,
+	// none are reported, and only local edits get a copy.
+	Conflicts func(context.Context, conflict.Request) ([]conflict.Conflict, error)
 	// Await blocks until the source has what was written elsewhere while it was away. Run calls it before each list. It may be nil.
 	Await    func(ctx context.Context) error
 	Triggers *trigger.Runner // nil: none; Run and Once run it

@@ -69,9 +69,11 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}
 	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
+	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
+		s.publisher.conflicts = s.conflicts
 	}
 
 	// The stepper calls the applier, whose parts ask it about the step that is under way.

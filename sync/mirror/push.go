@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/conflict"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -30,6 +31,8 @@ type publisher struct {
 	settler  *settler
 	feedback *feedbacks
 	tooLarge map[string]refusedFile // by path; it outlasts the session
+
+	conflicts *conflicts
 }
 
 // edit is a local change on its way into the source.
@@ -44,13 +47,14 @@ type edit struct {
 // never missing.
 func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 	pub.pauseFeedback(p)
+	if err := pub.conflicts.noteRemovals(ctx, p); err != nil {
+		return err
+	}
 	if pub.settler.changedSincePlan(slices.Concat(p.Push, p.Conflict, p.Delete)) {
 		return nil
 	}
-	for _, i := range p.Conflict {
-		if err := pub.resolve(ctx, i, p); err != nil {
-			return err
-		}
+	if err := pub.resolve(ctx, p); err != nil {
+		return err
 	}
 	adopted, err := pub.fetcher.SameContent(ctx, untracked(p.Push))
 	if err != nil {
@@ -337,20 +341,39 @@ func (pub *publisher) markInSync(batch []edit) error {
 // written, however late it came.
 const recent = 24 * time.Hour
 
-// resolve decides between two edits of one path. The later one wins. Nothing is lost: what the source had stays in its history,
-// and a local edit that loses goes there, too, or into a file of its own.
-func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) error {
-	same, err := pub.fetcher.SameContent(ctx, []plan.Item{i})
+// resolve decides between the two edits of each conflict in a plan. The later one wins, and the other is saved and reported.
+func (pub *publisher) resolve(ctx context.Context, p *plan.Plan) error {
+	same, err := pub.fetcher.SameContent(ctx, p.Conflict)
 	if err != nil {
 		return err
 	}
-	if same[i.Path] || i.LocalWins() {
-		p.Push = append(p.Push, plan.Item{Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy})
-		return nil
+	var found []clash
+	for _, i := range p.Conflict {
+		c := pub.clashOf(i, i.Desired.Version, conflict.EditToEdit, !i.LocalWins())
+		if same[i.Path] || i.LocalWins() {
+			p.Push = append(p.Push, plan.Item{Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy})
+			if !same[i.Path] {
+				found = append(found, c)
+			}
+			continue
+		}
+		writes := len(p.Write)
+		if err := pub.giveWay(ctx, &c, p); err != nil {
+			return err
+		}
+		if len(p.Write) > writes { // else the file stays for now
+			found = append(found, c)
+		}
 	}
+	return pub.conflicts.note(ctx, found)
+}
+
+// giveWay plans to replace a local edit that has lost, once that is in the history or in a file of its own.
+func (pub *publisher) giveWay(ctx context.Context, c *clash, p *plan.Plan) error {
+	i := c.item
 	copies := pub.o.ConflictCopy != ""
 	if copies && !plan.IsStamp(i.OnDisk.ModTime) { // an edit that a rollback has put back has its copy already
-		return pub.keepConflictCopy(i, p)
+		return pub.keepConflictCopy(c, p)
 	}
 	if copies || time.Since(i.Desired.Version.HLC.Time()) > recent {
 		i.HasBase = false // so the local file is kept as one that the mirror did not write
@@ -376,7 +399,8 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 }
 
 // keepConflictCopy links a local file that lost to a name of its own, under which it is put; that of the source takes its place.
-func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
+func (pub *publisher) keepConflictCopy(c *clash, p *plan.Plan) error {
+	i := c.item
 	aside, err := pub.linkCopy(i)
 	if mode := narrowed(i.OnDisk.Mode, i.Desired.Mode); err == nil && mode != i.OnDisk.Mode { // an editor may have widened a key
 		err = pub.dir.files().Chmod(aside, mode)
@@ -388,6 +412,7 @@ func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 		return pub.todo.fail(i.Path, err)
 	}
 	p.Write = append(p.Write, i)
+	c.Copy = pub.o.absolute(aside)
 	pub.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", pub.o.Dir, "path", pub.o.absolute(i.Path))
 	return nil
 }

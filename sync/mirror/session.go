@@ -49,6 +49,7 @@ type session struct {
 	settler     *settler
 	commands    *commands
 	stepper     *step.Stepper
+	conflicts   *conflicts
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
 	edits       *editGuard

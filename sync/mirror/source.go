@@ -84,8 +84,8 @@ func (u Unreadable) Read([]byte) (int, error) { return 0, u.Err }
 // Mode is the direction of a mirror.
 type Mode string
 
-// The modes. In ModeBoth the later of two edits wins, by the modification time of the file and the clock of the source;
-// the other one stays in the history of the path. An edit beats a removal.
+// The modes. In ModeBoth the last write to the source wins. A local change that meets another one before it is published is judged by the
+// modification time of its file, and then an edit beats a removal.
 const (
 	ModePull Mode = "pull" // the directory follows the source
 	ModePush Mode = "push" // the source follows the directory; only what the mirror put is ever deleted
