@@ -104,7 +104,7 @@ func unaskedCases() []unaskedCase {
 			name: "a refill is forced", works: "false", event: reboot,
 			want: unaskedResult{has: all, ran: "on_change", spared: "check", state: "incomplete", probeFails: true},
 		}, {
-			name: "retries never give up", works: "false", event: inOrder(reboot, func(*world) { time.Sleep(5 * time.Minute) }, working("true"), expire, expire),
+			name: "retries never give up", works: "false", event: inOrder(reboot, func(*world) { time.Sleep(2 * time.Minute) }, working("true"), expire, expire),
 			want: unaskedResult{has: all, log: "the probe succeeds again"},
 		}, {
 			name: "a newer value is guarded in a refill", before: noWaves, works: "! is check", event: whileOff(emptyDirectories, putting("site", "bad")),

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
+// It runs alone: a command that another test starts would keep the discarded file open for a moment, and with it the disk full.
 func TestDiskFullLeavesOldFilesWhole(t *testing.T) {
-	t.Parallel()
 	b := newBench(t)
 	if err := os.Mkdir(b.dir, 0o755); err != nil {
 		t.Fatal(err)

@@ -149,6 +149,9 @@ func hostJSON(h host) any {
 	if h.GetLastHeard() != nil {
 		fields["last_heard"] = h.GetLastHeard().AsTime().Format(time.RFC3339)
 	}
+	if len(r.GetFailingProbes()) > 0 {
+		fields["failing_probes"] = r.GetFailingProbes()
+	}
 	if h.services != "" {
 		fields["services"] = h.services
 	}
