@@ -178,6 +178,10 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
 	case c.GetConfirm():
+		r.Changes = int64(one.SkipWithoutRoom())
+		if r.GetChanges() > 0 { // that says nothing for a change which a check or another host has refused
+			break
+		}
 		change := append(one.Waiting(), one.Refused()...)
 		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
 		r.Changes = int64(len(change) + one.UndoEdits())

@@ -232,7 +232,10 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 		if err != nil {
 			return err
 		}
-		return fn(mirror.Change{File: f, Deleted: deleted, More: e.GetMore(), Complete: f.Version.HLC.Complete(), Expiring: !f.Expires.IsZero()})
+		return fn(mirror.Change{
+			File: f, Deleted: deleted, More: e.GetMore(), Complete: f.Version.HLC.Complete(), Expiring: !f.Expires.IsZero(),
+			Incoming: e.GetIncoming(),
+		})
 	}, reached)
 	if codeOf(err) == api.CodeBadCursor {
 		return fmt.Errorf("%w: %w", mirror.ErrReset, err)

@@ -19,6 +19,7 @@ type transport interface {
 	CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error)
 	Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error)
 	Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error)
+	Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error)
 	Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error)
 	Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error
 }

@@ -149,11 +149,17 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if !now.NextExpiry.IsZero() {
 			expired = time.After(time.Until(now.NextExpiry))
 		}
+		look := s.delayer.nextLook()
 	wait:
 		s.conflicts.collect(ctx)
 		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:
+		case <-look:
+			if s.delayer.isUnchanged(ctx) {
+				look = s.delayer.nextLook()
+				goto wait
+			}
 		case <-pause.Beat(rootCheckEvery):
 			if s.dir.root.Check() == nil { // else the next pass meets the error
 				goto wait
@@ -226,6 +232,7 @@ func (s *session) take() {
 		s.todo.mark(p)
 	}
 	for _, c := range s.arrivals.take() {
+		s.delayer.took(c)
 		dirty := func(path string) { s.todo.markChanged(path, c.Version) }
 		if c.Deleted && record.Confirms(c.Path) {
 			s.todo.mark(s.desired.Relative(path.Dir(c.Path)))

@@ -40,6 +40,7 @@
 //	            file, or nobody deleted the paths; or a change waits
 //	            because it failed on another host; or the check refuses      UndoEdits, or another version of the path
 //	            to undo a local edit
+//	held        a change waits for a large value without room                room, or SkipWithoutRoom
 //	failing     the source, the journal or the whole disk cannot be used     a retry after at most 30 s
 //	halted      the directory is not the one that the mirror wrote to        the directory coming back, or Reset
 //
@@ -93,6 +94,7 @@
 //	commands     starts check, trial and probe                           commands.go
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
+//	delayer      has a change wait for large values on their way         incoming*.go
 //	checker      has the check judge a change                            checker.go
 //	editGuard    decides which local edits stay                          edits*.go
 //	keeper       saves the files of others before they are replaced      replaced.go
@@ -169,6 +171,7 @@ type Mirror struct {
 	// Callers and Run hand each other the rest.
 	board    *board
 	gate     *step.Gate
+	releases releases
 	wake     chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
 	work     stall.Timer                  // runs while Run does, except while it waits for something to do
 	madeOf   atomic.Pointer[parsedValues] // see valuesIn
@@ -188,6 +191,7 @@ type runState struct {
 	rewrites rewrites
 	tooLarge map[string]refusedFile // by path
 	series   series
+	fetches  fetchWait
 	settings *settingsTrial // nil: they are not on trial
 	lookout  *lookout       // nil: there is no probe, or Run does not run
 	lost     lostFiles

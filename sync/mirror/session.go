@@ -49,6 +49,7 @@ type session struct {
 	settler     *settler
 	commands    *commands
 	stepper     *step.Stepper
+	delayer     *delayer
 	conflicts   *conflicts
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
@@ -100,6 +101,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,
+		func() error { return s.delayer.beforeRefill(ctx) },
 		func() error { return s.stepper.BeginFill(ctx) },
 	} {
 		if err == nil {
@@ -215,8 +217,12 @@ func (s *session) pass(ctx context.Context) (err error) {
 	s.edits.beginPass()
 	s.generations.adoptEdits()
 	for more := true; more; {
+		if err := s.delayer.beforePlan(ctx); err != nil {
+			return err
+		}
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {
+			s.stepper.DelayRemovals(&p)
 			err = s.settle(ctx, &p)
 		}
 		if err == nil {
@@ -235,6 +241,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}
+	s.delayer.afterPass()
 	s.board.endConfirmations(confirmed, s.todo.isPending)
 	s.retired = s.o.swaps() || s.todo.isFull() // a mirror that has stopped swapping has old generations for a while
 	s.todo.endPass()

@@ -44,6 +44,8 @@ type Change struct {
 	// Reached, in a message without a path, is a state of the source whose changes have all come: see trigger.Round. It is 0 if
 	// the states have no numbers.
 	Reached uint64
+	// Incoming says that the change may have overtaken a large value, so that a Receiver has to be asked.
+	Incoming bool
 	// Rights marks a message that has nothing else: the policy has changed, so Absences may have other answers.
 	Rights bool
 }

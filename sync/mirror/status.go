@@ -145,6 +145,7 @@ func (s *session) pathFaults() map[string]pathFault {
 			faults[p] = pathFault{HeldBack + now.Pending.Decision.Why, s.desired.Files[p].Version, progress.FaultStopped}
 		}
 	}
+	s.delayer.addFaults(faults)
 	return faults
 }
 
@@ -172,6 +173,13 @@ func (s *session) report(void string) {
 	if s.todo.outdatedWrites() > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
+	delay := s.delayer.delay()
+	if delay == step.LongDelay {
+		state = StateHeld
+		why = strings.TrimSuffix(s.delayer.describe()+"; "+why, "; ")
+	} else if delay == step.BriefDelay && state == StateOK {
+		state = StateSyncing
+	}
 	if now.Pinned && verdict == nil { // it has not compared its files with the source yet
 		state = StateStarting
 	}
@@ -191,7 +199,7 @@ func (s *session) report(void string) {
 	files, notes := s.j.FileCount(), s.notes()
 	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)
-	if now.FillHeld == "" {
+	if now.FillHeld == "" && delay != step.BriefDelay {
 		s.board.markFilled()
 	}
 	removals := maps.Clone(found.held)
@@ -215,6 +223,9 @@ func (s *session) report(void string) {
 			st.Waits = cmp.Or(turn.Why, "it has just come")
 			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
 		}
+		if delay == step.BriefDelay {
+			st.Notes = append(st.Notes, s.delayer.describe())
+		}
 		st.Files, st.Pending = files, s.todo.countMarked()+len(found.failing)+len(found.held)+len(found.retained)
 		st.LastCheck = time.Now()
 		if changed {
@@ -227,6 +238,8 @@ func (s *session) report(void string) {
 func (s *session) mainCause(stopped bool, reasons map[string]string) string {
 	found := s.todo.found()
 	switch {
+	case s.delayer.delay() == step.LongDelay:
+		return cause.NoRoom
 	case len(found.held) > 0:
 		return cause.Removals
 	case len(found.retained) > 0:
@@ -366,7 +379,9 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if len(m.o.Trial) == 0 && len(m.o.Triggers.Covering(path)) == 0 { // a trigger has run for other files of the change
 		p.Verdict.Tests &^= progress.TestCommand
 	}
-	if p.Fault != "" {
+	if p.Kind == progress.FaultNoRoom {
+		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
+	} else if p.Fault != "" {
 		p.Next = verdictOnAbsent(j.Summary().Verdict, p.Unchecked)
 	}
 	p = m.WithAside(path, p)

@@ -34,6 +34,9 @@ before it holds the rest. Large removals within ten seconds of each other count 
 With waves, a mirror also holds each change until the hosts before it have been free of errors
 for a while, and longer if one of them stopped the change. Confirm applies it now.
 
+A change also waits while the disk has no room for one of the mirror's large files. Confirm lets
+it go on without that file, on this host only. Check and waves still apply.
+
 A template keeps renewed values in its lists after their expiry while this host is cut off.
 Confirm drops them, on this host only.
 

@@ -3,6 +3,7 @@
 //	NAME.journal             see package journal
 //	NAME.edits               local edits that stay
 //	NAME.unprobed            the probe has yet to succeed after a forced step
+//	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
 //	NAME.syncagent-data-ID   an old generation
 //	NAME.syncagent-prev      the files before a change that may be rolled back

@@ -27,6 +27,11 @@ import (
 func (s *Stepper) BeginFill(ctx context.Context) error {
 	now := s.o.Journal.Summary()
 	s.fills = now.Fill != journal.Filled
+	if now.Fill == journal.Refill && s.delay != NoDelay && len(s.o.Journal.LastGood()) > 0 { // the source may show half of a deploy
+		if back, err := s.goBack(ctx); back || err != nil {
+			return err
+		}
+	}
 	if !s.fills || s.o.Once || !s.o.Guarded {
 		return nil
 	}
@@ -152,6 +157,8 @@ func (s *Stepper) holdFill(why string) { s.fills, s.now.FillHeld = false, why }
 func (s *Stepper) endFill() (again bool, err error) {
 	switch {
 	case s.o.Journal.Summary().Fill == journal.Filled, s.o.Dir.Outdated(), len(s.now.Pending.Waiting()) > 0:
+		return false, nil
+	case len(s.now.Delayed) > 0:
 		return false, nil
 	case s.tried.stopped && s.mayGoBack:
 		s.o.Gate.refillRefused = true

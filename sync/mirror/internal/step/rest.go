@@ -17,7 +17,7 @@ type Rest struct {
 // Rest returns what is left beside the step that is under way, or after the last one.
 func (s *Stepper) Rest() Rest {
 	r := s.rest
-	r.Superseded = len(s.now.Pending.Files)+len(s.o.Gate.SetAside()) > 0 || s.o.Journal.Summary().Refuses()
+	r.Superseded = len(s.now.Pending.Files)+len(s.o.Gate.SetAside())+len(s.now.Delayed) > 0 || s.o.Journal.Summary().Refuses()
 	r.expect(s.now.NextExpiry)
 	return r
 }

@@ -87,6 +87,7 @@ type Options struct {
 // Standing is where the steps so far have left the directory.
 type Standing struct {
 	Pending    Pending   // as of the last plan
+	Delayed    []string  // the paths of the last plan that wait for a large value, see delay.go
 	NextExpiry time.Time // of a file that stays at its last good version; zero: none
 	Pinned     bool      // the desired files are not those of the source, see fill.go
 	FillHeld   string    // why the first fill waits for its turn; empty: it does not
@@ -104,7 +105,8 @@ type Stepper struct {
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is taken if a newer one is refused
 
-	split bool // a rollout hides a part of the change in the last plan
+	delay Delay // of the last plan
+	split bool  // a rollout hides a part of the change in the last plan
 
 	began      time.Time           // of the session
 	plannedAt  time.Time           // when the last plan began
@@ -219,14 +221,14 @@ type attempts struct {
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
 func (s *Stepper) mayStayBehind() bool {
-	return s.o.Waves || s.o.Guarded && s.o.Journal.Summary().Refuses()
+	return s.o.Waves || s.delay != NoDelay || (s.o.Guarded && s.o.Journal.Summary().Refuses())
 }
 
 // Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.
 func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err error) {
 	tried := &s.tried
 	if !s.o.Guarded {
-		return false, s.applyStep(ctx, p, step{items: p.Changes()})
+		return s.advanceUnguarded(ctx, p)
 	}
 	all, err := s.divideWithRollout(ctx, p.Changes())
 	if err != nil {
@@ -254,6 +256,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if refusal == "" {
 		refusal = s.refusalOf(whole)
 	}
+	if refusal == "" {
+		refusal = s.refusalWhileDelayed(whole)
+	}
 	s.split = len(all.change) > 0 && s.hidesPartOfChange()
 	if why := s.Held(); why != "" {
 		refusal = HeldBack + why
@@ -266,6 +271,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	restores, err := s.restoresLastGood(ctx, whole.items)
 	if err != nil {
 		return false, err
+	}
+	if s.delays(&all, turn) {
+		return s.advanceDelayed(ctx, p, all, refusal)
 	}
 	whole.forced = turn.Confirmed || restores || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
