@@ -37,6 +37,9 @@ for a while, and longer if one of them stopped the change. Confirm applies it no
 A change also waits while the disk has no room for one of the mirror's large files. Confirm lets
 it go on without that file, on this host only. Check and waves still apply.
 
+A local edit stays if the check fails with the stored version and passes with the edit.
+Confirm undoes the edit, on this host only.
+
 A template keeps renewed values in its lists after their expiry while this host is cut off.
 Confirm drops them, on this host only.
 
