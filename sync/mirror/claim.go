@@ -38,7 +38,7 @@ func ClaimAt(target string) Claim {
 
 // EndClaim lets other mirrors use the directory or file of a mirror that has ended for good. Source is the prefix or value that it has
 // mirrored, and empty for a template. The mirror of a value shares its directory when it runs again, unless its files are still in
-// a generation of swap; see Single.
+// a generation of swap; see Single. A directory that the mirror has made and never filled is removed.
 func EndClaim(stateDir, source, target string) error {
 	journalPath := statedir.JournalPath(stateDir, filepath.Clean(target))
 	j, err := journal.Peek(fsys.OS{}, journalPath)
@@ -51,6 +51,9 @@ func EndClaim(stateDir, source, target string) error {
 		return nil
 	}
 	single := Single{StateDir: stateDir, Path: source, File: filepath.Join(head.Dir, path.Base(source))}
+	if file == "" && head.Prefix == source {
+		return errors.Join(removeUnfilled(journalPath), rootdir.Release(head.Dir, "", head.ID))
+	}
 	if source == "" || head.Prefix == source || file == single.name() {
 		return rootdir.Release(head.Dir, file, head.ID)
 	}

@@ -30,11 +30,15 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 			return err
 		}
 	}
-	s, _, err := m.open(ctx, j, forOnce)
+	s, _, err := m.openChecked(ctx, j, forOnce)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.close(s)) }()
+	if s.rootless {
+		s.report("")
+		return s.result()
+	}
 	for passes := 1; ; passes++ {
 		if err := s.pass(ctx); err != nil {
 			return err
@@ -80,7 +84,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 			return false, err
 		}
 	}
-	s, cursor, err := m.open(ctx, j, forRun)
+	s, cursor, err := m.openChecked(ctx, j, forRun)
 	if err != nil {
 		return false, err
 	}
@@ -93,6 +97,9 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 		cancel()
 		<-ended //nolint:errcheck // follow has returned it, or ctx has ended
 	}()
+	if s.rootless {
+		return true, s.awaitValue(ctx, box, ended)
+	}
 	return s.follow(ctx, box, ended)
 }
 
@@ -170,11 +177,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case <-ctx.Done():
 			return synced, ctx.Err()
 		case err := <-ended:
-			ended <- err // for session, which waits for the end of the watch
-			if err == nil {
-				err = errors.New("it ended")
-			}
-			return synced, fmt.Errorf("watch %s: %w", s.o.Prefix, err)
+			return synced, s.watchEnded(ended, err)
 		case <-box.Wakes():
 			box.Wake() // for the look below
 		case <-s.wake:
@@ -217,6 +220,15 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			retry.startOver()
 		}
 	}
+}
+
+// watchEnded returns the error of the session for one that was received from its watch.
+func (s *session) watchEnded(ended chan<- error, err error) error {
+	ended <- err // for session, which waits for the end of the watch
+	if err == nil {
+		err = errors.New("it ended")
+	}
+	return fmt.Errorf("watch %s: %w", s.o.Prefix, err)
 }
 
 // retryFailed has the next pass try again what has failed.

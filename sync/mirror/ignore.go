@@ -68,7 +68,7 @@ func (s *session) wasFetched(path string) bool {
 		return false
 	}
 	marker := rootdir.MarkerAt(s.o.Dir, path)
-	return marker.Value && marker.Prefix == s.o.Prefix
+	return marker.Value && !marker.Reused && marker.Prefix == s.o.Prefix
 }
 
 // release drops the bases of files that are not the mirror's. No trigger is notified, since no file changed.

@@ -70,7 +70,8 @@
 // methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
-// claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value.
+// claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value. unfilled.go
+// removes a new directory that has no values.
 //
 // # Parts
 //
@@ -90,6 +91,7 @@
 //	mountGuard   file systems that come and go below the root            mounts.go
 //	rescuer      saves edits that have lost a conflict                   conflicts_save.go
 //	conflicts    finds such edits, and has the agent report them         conflicts.go
+//	hazards      files whose publication may do harm                     hazards.go
 //	publisher    writes local changes to the source                      push.go
 //	commands     starts check, trial and probe                           commands.go
 //	loader       runs the trial, and the runs that are owed              owed.go

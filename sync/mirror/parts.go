@@ -71,6 +71,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
+		s.hazards = newHazards(at)
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
 		s.publisher.conflicts = s.conflicts

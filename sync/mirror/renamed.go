@@ -59,7 +59,12 @@ func (m *Mirror) leaveFormerPrefix(j *journal.Journal) error {
 	if err := j.StartOver(); err != nil {
 		return err
 	}
-	if err := errors.Join(root.Dir.Remove(layout.Marker), root.Dir.Sync()); err != nil {
+	if m.o.File != "" { // a mirror around it would publish a file without a marker
+		err = root.Release()
+	} else {
+		err = errors.Join(root.Dir.Remove(layout.Marker), root.Dir.Sync())
+	}
+	if err != nil {
 		return fmt.Errorf("give up %s in %s: %w", former, m.o.Dir, err)
 	}
 	m.o.Log.Info("the mirror starts over with the present name of this host", "dir", m.o.Dir, "prefix", m.o.Prefix, "before", former)

@@ -11,6 +11,7 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/savepoint"
 	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
@@ -130,7 +131,7 @@ func filesOf(j *journal.Journal) (paths []string) {
 
 // Release makes the mirror's directory an ordinary one, so that another mirror can have it, or a directory in it. The files stay, and
 // the journals are removed. It needs a savepoint, and does nothing if a mirror is running there. A mirror that shares its directory gives
-// up only its file.
+// up only its file. A single file keeps a released marker, so that no mirror around it publishes it.
 func (d StateDir) Release(dir string) error {
 	journals, err := d.journals()
 	if err != nil {
@@ -156,7 +157,11 @@ func (d StateDir) Release(dir string) error {
 	for _, path := range journals {
 		err = errors.Join(err, os.Remove(path))
 	}
-	return errors.Join(err, removeMarker(root.Dir, root.File))
+	marker := rootdir.MarkerAt(root.Dir, root.File)
+	if root.File != "" || marker.OnlyFile() != "" {
+		return errors.Join(err, rootdir.Release(root.Dir, root.File, marker.ID))
+	}
+	return errors.Join(err, RemoveMarker(root.Dir))
 }
 
 func isLocked(root savepoint.Root) bool {

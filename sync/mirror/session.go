@@ -34,7 +34,9 @@ type session struct {
 	lost      *lostFiles
 	settleFor time.Duration // how long a local change must have been left alone
 
+	rootless  bool            // it has no directory, and makes no passes; see unfilled.go
 	retired   bool            // there may be old generations to remove
+	filled    bool            // the directory has had a file, or was taken over; see noteUnfilled
 	before    int             // see plan.Rules.OwnedBefore
 	local     *dirwatch.Watch // nil: this session ends when everything is done
 	unwatched string          // why some local changes are found late
@@ -60,6 +62,7 @@ type session struct {
 	restorer    *restorer
 	rollback    *rollback
 	applier     *applier
+	hazards     *hazards    // nil: the mirror pulls
 	mounts      *mountGuard // nil: the mirror pulls
 }
 
@@ -82,6 +85,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 			return nil, "", err
 		}
 	}
+	if s.staysRootless() {
+		s.rootless = true
+		s.dir.attach(nil, s.owner.numbers(), m.verified)
+		return s, cursor, nil
+	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	root, err := m.openRoot(j, s.owner.numbers())
 	if err != nil {
@@ -94,7 +102,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		err = s.noteRoot()
 	}
 	for _, next := range []func() error{
-		s.leaveDirectory,
+		s.leaveOtherForm,
 		s.generations.openLive,
 		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
 		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial
@@ -122,6 +130,9 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 }
 
 func (m *Mirror) close(s *session) error {
+	if s.rootless {
+		return nil
+	}
 	s.dir.closeDirs()
 	s.dir.closeLive()
 	m.unmarked.Store(s.dir.root.Unmarked)
@@ -195,6 +206,7 @@ func (s *session) sweep() error {
 // pass compares and repairs what is dirty. Errors end the session.
 func (s *session) pass(ctx context.Context) (err error) {
 	s.todo.beginPass()
+	s.hazards.beginPass()
 	s.moveExpiries()
 	defer s.dir.closeDirs()
 	defer s.ledger.notify()
@@ -268,7 +280,7 @@ func (s *session) isBehindAfterProbe() bool {
 
 // tidy does the work of a pass that no command has to wait for.
 func (s *session) tidy() error {
-	err := s.j.Flush()
+	err := errors.Join(s.j.Flush(), s.noteUnfilled())
 	if s.retired {
 		s.generations.dropRetired(s.dir.root.Dir)
 	}
@@ -345,6 +357,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			s.stepper.Explain(&i)
 			i.Waited = s.settler.endWait(path)
 			s.todo.forget(path)
+			s.hazards.noteName(path)
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
 			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored) {
 				none = append(none, path)
@@ -358,6 +371,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 				}
 				continue
 			}
+			s.hazards.noteFile(&i)
 			if s.o.publishes() && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)
 			}

@@ -136,6 +136,11 @@ func (t *settingsTrial) close() {
 	t.triggers.SkipDelays(false)
 }
 
+// hasKept reports whether the savepoint has the marker of a root.
+func (t *settingsTrial) hasKept(root savepoint.Root) bool {
+	return t != nil && t.point != nil && t.point.HasRoot(root)
+}
+
 // undecided reports whether the verdict may still change.
 func (t *settingsTrial) undecided() bool { return t != nil && t.point != nil && !t.record.Final }
 

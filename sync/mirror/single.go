@@ -21,7 +21,8 @@ import (
 //   - It shares its directory; see Options.File and Options.Value.
 //   - It has the whole directory, and includes one name. Mirrors that publish or swap need that, and earlier releases know only that.
 //
-// The form changes by renaming the journal. The next start finds its directory without a marker, and makes one; see continuation.
+// The form changes by renaming the journal. The next start finds its directory without a marker, and makes one; see continuation. The old
+// marker goes only after that: without any, a mirror around the file would publish it.
 type Single struct {
 	StateDir string
 	Path     string // of the value
@@ -59,11 +60,14 @@ func (s Single) hasJournalOf(target string) bool {
 }
 
 // Unshare prepares a mirror that does not run for having the whole directory. It does nothing unless the mirror Shares, or if the
-// directory has a journal already.
+// directory has a journal already or is part of another mirror. The new form halts there, and the old one must still work.
 func (s Single) Unshare() error {
 	other, err := journal.Peek(fsys.OS{}, statedir.JournalPath(s.StateDir, s.dir()))
 	if err != nil || other.Summary().Header.ID != "" || !s.Shares() {
 		return err
+	}
+	if rootdir.MarkedAbove(fsys.OS{}, s.File) != "" {
+		return nil
 	}
 	if savepoint.Exists(s.StateDir) {
 		shared := savepoint.Root{Dir: s.dir(), File: s.name()}
@@ -75,7 +79,7 @@ func (s Single) Unshare() error {
 	if err != nil {
 		return err
 	}
-	return rootdir.Remove(s.dir(), s.name(), id)
+	return rootdir.Release(s.dir(), s.name(), id)
 }
 
 // moveJournal gives the journal of one target to the other one, and returns the ID of its marker.
@@ -97,8 +101,16 @@ func (s Single) moveJournal(from, to string) (id string, err error) {
 	})
 }
 
-// leaveDirectory removes the marker that the mirror of a value has released when it had the whole directory.
-func (s *session) leaveDirectory() error {
+// leaveOtherForm removes the marker that the mirror of a value has released in its other form. A trial of settings may also have changed
+// the prefix; its savepoint then has that marker.
+func (s *session) leaveOtherForm() error {
+	if name := filter.OnlyName(s.o.Include); name != "" && s.o.File == "" {
+		shared := rootdir.MarkerAt(s.o.Dir, name)
+		isOwn := shared.Prefix == s.o.Prefix || s.settings.hasKept(savepoint.Root{Dir: s.o.Dir, File: name})
+		if shared.Released && shared.Value && isOwn {
+			return rootdir.Remove(s.o.Dir, name, shared.ID)
+		}
+	}
 	if !s.o.Value || !rootdir.MarkerAt(s.o.Dir, "").Released {
 		return nil
 	}

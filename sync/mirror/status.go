@@ -267,6 +267,10 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
+	notes = append(notes, s.hazards.notes()...)
+	if s.rootless {
+		notes = append(notes, noteRootless)
+	}
 	if now.FillHeld != "" && !now.Unsure {
 		notes = append(notes, "the directory stays empty until the present values may go live: "+now.FillHeld)
 	}

@@ -16,11 +16,13 @@ func WriterOf(file string) string { return rootdir.WriterOf(file) }
 // Rendered reports whether a template has rendered a file, and whether that template is running.
 func Rendered(file string) (rendered, running bool) { return rootdir.Rendered(file) }
 
-// RemoveMarker makes the directory of a mirror that has ended an ordinary one. The files stay.
-func RemoveMarker(dir string) error { return removeMarker(dir, "") }
+// ValueIn returns the path of the value that the mirror of a single file has written there, and whether that mirror is running. The path
+// is empty for other files.
+func ValueIn(file string) (value string, running bool) { return rootdir.ValueIn(file) }
 
-func removeMarker(dir, file string) error {
-	top, err := fsys.SharedOS(file).OpenDir(dir)
+// RemoveMarker makes the directory of a mirror that has ended an ordinary one. The files stay.
+func RemoveMarker(dir string) error {
+	top, err := fsys.OS{}.OpenDir(dir)
 	if err == nil {
 		err = errors.Join(top.Remove(layout.Marker), top.Close())
 	}

@@ -208,6 +208,9 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if s := m.Status(); s.Files == 0 && f.settings.Mode == "pull" {
 		env.Note("nothing that this host may read lies below %s, so %s has no files of it", s.Prefix, s.Dir)
 	}
+	if s := m.Status(); s.Files == 0 && len(f.settings.Include) == 0 {
+		unit.NoteNoValue(env, s.Prefix, s.Dir)
+	}
 	return nil
 }
 

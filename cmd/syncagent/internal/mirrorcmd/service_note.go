@@ -105,6 +105,9 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 	default:
 		env.Note("%s runs, and %s is up to date", s.Unit(), s.To)
 	}
+	if state == mirror.StateOK && m.GetFiles() == 0 {
+		unit.NoteNoValue(env, s.From, s.To)
+	}
 	return true
 }
 

@@ -22,6 +22,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Short:   "End a service, and keep its files",
 		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
 Old generations of --swap directory are removed, because they may hold deleted secrets.
+A directory that the mirror made and never filled is removed, too.
 Another mirror can then use its directory. The same service, made again, knows its files.
 
 NAME is the name given to --service, or the unit.`,
@@ -53,9 +54,14 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 			s.To = selfpath.Expand(s.To, self)
 		}
 	}
+	existed := len(userfile.Existing(s.To)) > 0
 	if err := s.Remove(ctx, env); err != nil {
 		return err
 	}
-	env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
+	if existed && len(userfile.Existing(s.To)) == 0 {
+		env.Note("%s is removed, and so is the directory %s, which it had made and never filled", s.Unit(), s.To)
+	} else {
+		env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
+	}
 	return unit.ReportEnd(ctx, env, s.Unit(), s.Reported()...)
 }

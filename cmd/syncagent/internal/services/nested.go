@@ -34,7 +34,12 @@ func (d *Definition) liesIn(outer *Definition) bool {
 func (d *Definition) mayBeFile() bool {
 	pulls := d.Flags["mode"] == "" || d.Flags["mode"] == string(mirror.ModePull)
 	swaps := d.Flags["swap"] == string(mirror.SwapDirectory)
-	return pulls && !swaps && len(d.list("include")) == 0 && path.Base(d.From) == filepath.Base(d.To)
+	return pulls && !swaps && d.NamesFile()
+}
+
+// NamesFile reports whether the destination of a mirror is a file if its prefix is a value.
+func (d *Definition) NamesFile() bool {
+	return d.Kind == unit.Mirror && len(d.list("include")) == 0 && path.Base(d.From) == filepath.Base(d.To)
 }
 
 // isFileHere reports whether a mirror shares its directory on this host, or will when the group makes it.

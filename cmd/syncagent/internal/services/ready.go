@@ -125,6 +125,9 @@ func noteReady(ctx context.Context, env *cli.Env, status *apiv1.StatusResponse, 
 				WithHint("give its group that right: syncagent acl apply")
 		default:
 			env.Warn("%s runs, but nothing lies below %s yet", d, d.From)
+			if d.Kind == unit.Mirror {
+				unit.NoteNoValue(env, d.From, d.To)
+			}
 		}
 	}
 	return nil

@@ -175,7 +175,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return nil
 	}
 	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
-	if i.leavesRendered(v) {
+	if i.leavesToMirror(v, path) {
 		i.skipped = append(i.skipped, path)
 		return nil
 	}
@@ -213,24 +213,6 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
 		i.remarks[v.Remark] = append(i.remarks[v.Remark], name)
 	}
 	return v.Remark == ""
-}
-
-// leavesRendered reports whether a file is left out because a running template keeps it: it may have secrets of other paths. A file that
-// was rendered once may have been made for this import.
-func (i *Importer) leavesRendered(v *convert.Value) bool {
-	if i.dir == "" || v.LeftOut != nil {
-		return false
-	}
-	rendered, running := renderedByTemplate(filepath.Join(i.dir, v.Name))
-	switch {
-	case running:
-		i.bar.Clear()
-		i.env.Warn("left out %q: a running template renders it", v.Name)
-	case rendered:
-		i.bar.Clear()
-		i.env.Warn("%q was rendered by a template: all who may read %s get the values in it", v.Name, i.prefix)
-	}
-	return running
 }
 
 // has reports whether the store has something at or below a name.

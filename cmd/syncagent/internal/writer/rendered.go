@@ -5,3 +5,5 @@ package writer
 import "syncagent/sync/mirror"
 
 func renderedByTemplate(file string) (rendered, running bool) { return mirror.Rendered(file) }
+
+func mirroredValue(file string) (path string, running bool) { return mirror.ValueIn(file) }

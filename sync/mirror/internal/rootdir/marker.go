@@ -33,6 +33,8 @@ type Marker struct {
 	Prefix string `json:"prefix"`
 	Reach
 	Value bool `json:"value,omitempty"` // its one file is a value as it is stored, and no template renders it
+	// Reused says that its one file has had another source, whose content may still be there.
+	Reused bool `json:"reused,omitempty"`
 	layout.Tenure
 }
 
@@ -80,9 +82,13 @@ func (r *Root) openMarker() error {
 	if err != nil {
 		return err
 	}
+	r.reused = r.Value && (m.Reused || !m.Value || m.Prefix != r.Prefix)
 	// A marker on another file system may only show because a mount is missing.
 	if m.YieldsTo(r.Options) && (fresh || m.ID == r.Header.ID || r.FS.MountPoint(r.Path) == r.Header.Mount) {
 		r.marker = f
+		if err := r.shieldFileOf(m); err != nil {
+			return err
+		}
 		err := r.replaceMarker()
 		r.HadMarker = fresh && m.Prefix == r.Prefix && m.Value == r.Value
 		return err
@@ -256,7 +262,7 @@ func decodeMarker(from io.Reader) (m Marker, old bool, err error) {
 
 // makeMarker puts a marker in place, with a new ID if none is given.
 func (r *Root) makeMarker(id string) error {
-	return r.writeMarker(Marker{ID: cmp.Or(id, layout.RandomHex(16)), Prefix: r.Prefix, Reach: r.Reach.recorded(r.Prefix), Value: r.Value})
+	return r.writeMarker(Marker{ID: cmp.Or(id, layout.RandomHex(16)), Prefix: r.Prefix, Reach: r.Reach.recorded(r.Prefix), Value: r.Value, Reused: r.reused})
 }
 
 func (r *Root) writeMarker(m Marker) error {
@@ -290,10 +296,17 @@ func (r *Root) writeMarker(m Marker) error {
 // Release records in a marker that its mirror has ended for good; dir and file are as for MarkerAt. It does nothing if the marker has
 // another ID, or if a mirror is running with it.
 func Release(dir, file, id string) error {
-	return withIdle(dir, file, id, func(r *Root, m Marker) error {
-		m.Released = true
-		return errors.Join(r.writeMarker(m), r.Dir.RemoveAll(layout.NextDir))
-	})
+	return withIdle(dir, file, id, (*Root).release)
+}
+
+// Release releases the marker of an open root.
+func (r *Root) Release() error {
+	return r.release(Marker{ID: r.ID, Prefix: r.Prefix, Reach: r.Reach.recorded(r.Prefix), Value: r.Value, Reused: r.reused})
+}
+
+func (r *Root) release(m Marker) error {
+	m.Released = true
+	return errors.Join(r.writeMarker(m), r.Dir.RemoveAll(layout.NextDir))
 }
 
 // Remove is like Release, but removes the marker.

@@ -17,8 +17,8 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// markedAbove returns the nearest directory above dir that is the root of a mirror, if there is one.
-func markedAbove(d fsys.FS, dir string) string {
+// MarkedAbove returns the nearest directory above dir that is the root of a mirror, if there is one.
+func MarkedAbove(d fsys.FS, dir string) string {
 	for up := filepath.Dir(dir); up != dir; dir, up = up, filepath.Dir(up) {
 		if _, err := d.Lstat(filepath.Join(up, layout.Marker)); err == nil && !MarkerAt(up, "").Released {
 			return up
@@ -80,10 +80,12 @@ type Root struct {
 	marker    fsys.File // held open: the lock ends with it
 	ID        string
 	HadMarker bool   // it had its marker before this mirror began its journal
+	Made      bool   // Open has made the directory
 	Unmarked  uint64 // its inode, if it is still at its path but without its marker
 
 	locksAsReader bool // the marker could not be opened for writing
 	wroteMarker   bool // since Open began
+	reused        bool // see Marker
 }
 
 // Close releases the directory and its lock.
@@ -113,11 +115,13 @@ func Open(o Options) (*Root, error) {
 		makeMarkersReadable(o.Path)
 	}
 	if own, _ := o.FS.(fsys.OS); !own.Shared() { // a file may have the name of one above
-		if up := markedAbove(o.FS, o.Path); up != "" {
+		if up := MarkedAbove(o.FS, o.Path); up != "" {
 			return nil, o.halt("it lies in %s, which is a mirror itself; if that one has ended for good, remove %s", up, filepath.Join(up, layout.Marker))
 		}
 	}
-	if _, err := o.FS.Lstat(o.Path); fresh && errors.Is(err, fs.ErrNotExist) {
+	_, err := o.FS.Lstat(o.Path)
+	makes := fresh && errors.Is(err, fs.ErrNotExist)
+	if makes {
 		if o.ReadOnly {
 			return nil, nil
 		}
@@ -129,7 +133,7 @@ func Open(o Options) (*Root, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Root{Options: o, Dir: top}
+	r := &Root{Options: o, Dir: top, Made: makes}
 	err = r.openMarker()
 	foreign := errors.Is(err, errForeign)
 	outdated := errors.Is(err, fs.ErrNotExist) || (err == nil && r.ID != o.Header.ID)

@@ -76,10 +76,14 @@ func Rendered(file string) (rendered, running bool) {
 	if !exists(filepath.Join(filepath.Dir(file), marker)) || MarkerAt(filepath.Split(file)).Value {
 		return false, false
 	}
-	dir, err := fsys.OS{}.OpenDir(filepath.Dir(file))
+	return true, isLocked(filepath.Dir(file), marker)
+}
+
+func isLocked(path, marker string) bool {
+	dir, err := fsys.OS{}.OpenDir(path)
 	if err != nil {
-		return true, true // as fsys.Locked assumes
+		return true // as fsys.Locked assumes
 	}
 	defer dir.Close() //nolint:errcheck // opened for reading
-	return true, fsys.Locked(dir, marker)
+	return fsys.Locked(dir, marker)
 }

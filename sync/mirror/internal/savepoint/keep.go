@@ -116,6 +116,9 @@ func (p *Point) Keep(r Root, paths []string) error {
 	return p.flush()
 }
 
+// HasRoot reports whether Keep has been called for a root.
+func (p *Point) HasRoot(r Root) bool { return p.entries[entry{Root: r, Path: "."}.key()].Root == r }
+
 func (p *Point) keepRoot(r Root, t *tree.Tree) error {
 	top := entry{Root: r, Path: ".", Kind: mirrorRoot}
 	if _, known := p.entries[top.key()]; known {

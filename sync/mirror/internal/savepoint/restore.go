@@ -30,6 +30,10 @@ func (p *Point) Restore() (Restored, error) {
 	for _, e := range p.entries {
 		r.makeNewer(e)
 	}
+	keys, err := r.restoreSingleFiles(keys)
+	if err != nil {
+		return r.Restored, err
+	}
 	for _, key := range slices.Backward(keys) {
 		if err := r.do(p.entries[key], r.clear); err != nil {
 			return r.Restored, err
@@ -51,6 +55,30 @@ type restorer struct {
 	*Point
 	Restored
 	trees map[Root]*tree.Tree
+}
+
+// restoreSingleFiles takes the values out of files that share their directory, and returns the other keys. That comes before their markers
+// go, because the mirror of the directory may be running, and would publish them.
+func (r *restorer) restoreSingleFiles(keys []string) (others []string, err error) {
+	for _, key := range keys {
+		e := r.entries[key]
+		if !isSingleFile(e) {
+			others = append(others, key)
+			continue
+		}
+		if err := errors.Join(r.do(e, r.clear), r.do(e, r.putBack)); err != nil {
+			return nil, err
+		}
+	}
+	return others, r.sync()
+}
+
+func isSingleFile(e entry) bool {
+	if e.Path != e.File {
+		return false
+	}
+	now, err := fsys.OS{}.Lstat(e.key())
+	return err == nil && now.Mode().IsRegular()
 }
 
 func (r *restorer) close() {

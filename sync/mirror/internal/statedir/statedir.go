@@ -7,6 +7,7 @@
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
 //	NAME.syncagent-data-ID   an old generation
 //	NAME.syncagent-prev      the files before a change that may be rolled back
+//	NAME.FLAG                see State.SetFlag
 //
 // Old files are kept here because no service looks for configuration in this place, and no other user may read it. The directory is
 // opened anew for each call, with fsys.OpenState, and every call may block on the disk.
