@@ -9,7 +9,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -69,14 +68,11 @@ type awaited struct {
 // took notes a change that has become part of the desired files.
 func (d *delayer) took(c Change) { d.mustAsk = d.mustAsk || c.Incoming }
 
-// beforeRefill tells the stepper whether a change would wait. A refill does not, but takes the last good state then.
-func (d *delayer) beforeRefill(ctx context.Context) error {
-	if d.j.Summary().Fill != journal.Refill {
-		return nil
-	}
+// beforeFill reports whether a change would wait. A refill does not, but takes the last good state then.
+func (d *delayer) beforeFill(ctx context.Context) (delayed bool, err error) {
 	now, err := d.find(ctx)
 	d.stepper.SetDelay(now.delay)
-	return err
+	return now.delay != step.NoDelay, err
 }
 
 // beforePlan sets the delay of the next plan. The desired files must not change in between.

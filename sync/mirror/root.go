@@ -115,7 +115,8 @@ func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 }
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
-func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) {
+// Delayed says that a change would wait for a large value.
+func (m *Mirror) openRoot(j *journal.Journal, owner ids, delayed bool) (*rootdir.Root, error) {
 	if err := m.leaveFormerPrefix(j); err != nil {
 		return nil, err
 	}
@@ -126,7 +127,7 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 		startOver := j.StartInNewDir
 		if asked || j.Removed() {
 			startOver = j.StartOver
-		} else if m.o.canHoldBack() {
+		} else if m.o.canHoldBack() || delayed {
 			startOver = j.StartRefill
 		}
 		if !asked {

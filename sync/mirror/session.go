@@ -91,7 +91,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		return s, cursor, nil
 	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
-	root, err := m.openRoot(j, s.owner.numbers())
+	delayed, err := s.delayer.beforeFill(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	root, err := m.openRoot(j, s.owner.numbers(), delayed)
 	if err != nil {
 		return nil, "", err
 	}
@@ -109,7 +113,6 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,
-		func() error { return s.delayer.beforeRefill(ctx) },
 		func() error { return s.stepper.BeginFill(ctx) },
 	} {
 		if err == nil {
