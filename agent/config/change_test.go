@@ -64,7 +64,10 @@ func TestRemovedFirstPolicyNeedsNoRestart(t *testing.T) {
 	if _, waiting := new(Config).Reload(&with); len(waiting) != 1 {
 		t.Errorf("after adding it, %q wait", waiting)
 	}
-	if applied, waiting := with.Reload(new(Config)); len(applied) != 1 || len(waiting) != 0 {
+	if removed := with.Removed(new(Config)); !slices.Equal(removed, []string{"first_policy"}) {
+		t.Errorf("removed: %q", removed)
+	}
+	if applied, waiting := with.Reload(new(Config)); len(applied) != 0 || len(waiting) != 0 {
 		t.Errorf("after removing it, %q are applied and %q wait", applied, waiting)
 	}
 }

@@ -27,7 +27,7 @@ func (c *Config) CheckReload(next *Config) error {
 	return faults.Err(next.File)
 }
 
-// Removed names the mirrors, templates, triggers and local rules that next does not have.
+// Removed names the mirrors, templates, triggers, local rules and first policy that next does not have.
 func (c *Config) Removed(next *Config) (names []string) {
 	all := func(c *Config) (names []string) {
 		for i := range c.Mirrors {
@@ -41,6 +41,9 @@ func (c *Config) Removed(next *Config) (names []string) {
 		}
 		for i := range c.LocalRules {
 			names = append(names, "local rule "+c.LocalRules[i].Title())
+		}
+		if c.FirstPolicy != "" {
+			names = append(names, "first_policy")
 		}
 		return names
 	}
@@ -79,11 +82,11 @@ func (c *Config) Reload(from *Config) (applied, waiting []string) {
 	for i, s := range c.settings() {
 		next := given[i].value
 		empty := s.value.Kind() == reflect.Slice && s.value.Len() == 0 && next.Len() == 0 // nil or not
-		reloads := s.tag.Get("reload") == "true" && !(tlsWaits && strings.HasPrefix(s.key, "api.tls."))
-		retired := s.key == "first_policy" && from.FirstPolicy == "" // only a start without a store reads it
 		switch {
 		case empty || reflect.DeepEqual(s.value.Interface(), next.Interface()):
-		case reloads || retired:
+		case s.key == "first_policy" && from.FirstPolicy == "": // only a start without a store reads it; Removed names it
+			s.value.Set(next)
+		case s.tag.Get("reload") == "true" && !(tlsWaits && strings.HasPrefix(s.key, "api.tls.")):
 			applied = append(applied, s.key)
 			s.value.Set(next)
 		default:

@@ -56,7 +56,7 @@ func runReload(ctx context.Context, env *cli.Env, _ []string) error {
 		for _, w := range r.GetWarnings() {
 			env.Note("%s", w)
 		}
-		if len(r.GetApplied())+len(r.GetWaiting()) == 0 {
+		if len(r.GetApplied())+len(r.GetWaiting())+len(r.GetRemoved()) == 0 {
 			env.Note("nothing has changed")
 		}
 	})
