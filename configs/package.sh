@@ -76,19 +76,28 @@ after_install='if command -v systemd-sysusers >/dev/null; then systemd-sysusers 
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 	if [ -e /etc/syncagent/enabled ]; then
-		while read -r unit; do systemctl enable --now "$unit" || true; done </etc/syncagent/enabled
-		rm /etc/syncagent/enabled
+		while read -r unit; do
+			if grep -qsxF "$unit" /etc/syncagent/stopped; then now=; else now=--now; fi
+			systemctl enable $now "$unit" || true
+		done </etc/syncagent/enabled
+		rm -f /etc/syncagent/enabled /etc/syncagent/stopped
 	fi
 fi'
-restart='if [ -d /run/systemd/system ]; then systemctl try-restart syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
-# The services that were enabled are written down, and enabled again when the package is installed again.
+# Without the job mode, the restart of a service would start an agent that the operator has stopped.
+restart='if [ -d /run/systemd/system ]; then systemctl try-restart --job-mode=ignore-requirements syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
+# The services that were enabled are written down, and enabled again when the package is installed again. Stopped ones stay stopped.
 before_remove='if [ -d /run/systemd/system ]; then
 	for link in /etc/systemd/system/*.wants/syncagent*; do
-		if [ -L "$link" ]; then echo "${link##*/}" >>/etc/syncagent/enabled; fi
+		[ -L "$link" ] || continue
+		unit=${link##*/}
+		echo "$unit" >>/etc/syncagent/enabled
+		if [ "$(systemctl is-active "$unit")" = inactive ]; then echo "$unit" >>/etc/syncagent/stopped; fi
 	done
 	systemctl disable --now syncagent-services.service || true
 	systemctl stop "syncagent-mirror@*.service" "syncagent-render@*.service" || true
-	systemctl disable syncagent-mirror@.service syncagent-render@.service || true
+	for link in /etc/systemd/system/*.wants/syncagent-*@*; do # disabling the template would also remove masks
+		if [ -L "$link" ]; then systemctl disable "${link##*/}" || true; fi
+	done
 	systemctl disable --now syncagent.service || true
 fi'
 after_remove='if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi'
@@ -125,7 +134,7 @@ $before_remove"
 	# Identity, admin key and data are the operator's: they stay, even when the package is purged.
 	script postrm "$after_remove
 if [ \"\$1\" = purge ]; then
-	rm -f /etc/syncagent/syncagent.yaml /etc/syncagent/enabled /etc/syncagent/mirror-*.env /etc/syncagent/render-*.env
+	rm -f /etc/syncagent/syncagent.yaml /etc/syncagent/enabled /etc/syncagent/stopped /etc/syncagent/mirror-*.env /etc/syncagent/render-*.env
 	$name_secrets
 fi"
 	find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +

@@ -13,13 +13,30 @@ import (
 // An operator freezes a service by stopping or masking its unit, usually to fix a file by hand. A start would overwrite that fix. So a
 // stopped unit starts only with a new definition, and a masked one never.
 
-// isFrozen reports whether the operator wants the unit of a service in force to stay as it is.
-func (h *host) isFrozen(ctx context.Context, d *Definition) bool {
+// isFrozen reports whether the operator wants the unit of a service in force to stay as it is. After an error nothing may start it.
+func (h *host) isFrozen(ctx context.Context, d *Definition) (bool, error) {
 	if h.Trial != nil && findBy(h.Trial.Frozen, d.equal) != nil {
-		return true
+		return true, nil
 	}
-	ownStop := slices.Contains(h.Starting, d.Unit())
-	return systemd.IsMasked(ctx, d.Unit()) || (!ownStop && systemd.IsStopped(ctx, d.Unit()))
+	masked, err := systemd.IsMasked(ctx, d.Unit())
+	if err != nil || masked || slices.Contains(h.Starting, d.Unit()) {
+		return masked, err
+	}
+	return systemd.IsStopped(ctx, d.Unit())
+}
+
+// noteFrozen sets t.Frozen, before the trial stops anything.
+func (h *host) noteFrozen(ctx context.Context, t *trial) error {
+	for _, d := range t.Old {
+		frozen, err := h.isFrozen(ctx, &d)
+		if err != nil {
+			return err
+		}
+		if frozen {
+			t.Frozen = append(t.Frozen, d)
+		}
+	}
+	return nil
 }
 
 // noteStarting records whether the follower owes a unit its start.
@@ -33,7 +50,7 @@ func (h *host) noteStarting(d *Definition, owed bool) error {
 
 // withoutMasked leaves out the new definitions that a masked unit would have to run or to give way to, and says which. The services that
 // they would replace stay.
-func (h *host) withoutMasked(ctx context.Context, want []Definition) (rest []Definition, reasons []string) {
+func (h *host) withoutMasked(ctx context.Context, want []Definition) (rest []Definition, reasons []string, _ error) {
 	added, ending := without(want, h.Services), without(h.Services, want)
 	isFile := func(d *Definition) bool { return d.isFileHere(ctx, h.env) }
 	var waiting []Definition
@@ -51,14 +68,18 @@ func (h *host) withoutMasked(ctx context.Context, want []Definition) (rest []Def
 		}
 	}
 	for _, d := range added {
-		involved := append(collisions(&d, ending, isFile), d)
-		masked := findBy(involved, func(one *Definition) bool { return systemd.IsMasked(ctx, one.Unit()) })
-		if masked != nil {
-			hold(d, masked.Unit())
+		for _, involved := range append(collisions(&d, ending, isFile), d) {
+			masked, err := systemd.IsMasked(ctx, involved.Unit())
+			if err != nil {
+				return nil, nil, err
+			}
+			if masked {
+				hold(d, involved.Unit())
+			}
 		}
 	}
 	staying := slices.DeleteFunc(ending, func(old Definition) bool { return len(collisions(&old, waiting, isFile)) == 0 })
-	return slices.Concat(without(want, waiting), staying), reasons
+	return slices.Concat(without(want, waiting), staying), reasons, nil
 }
 
 // collisions returns those of some services that cannot run beside d.

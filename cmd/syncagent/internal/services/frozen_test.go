@@ -71,6 +71,18 @@ func TestUnitThatTheFollowerHasStoppedIsRevived(t *testing.T) {
 	h.wantStarted("a")
 }
 
+// A restart of the follower also kills the systemctl that it is asking.
+func TestUnitInAnUnknownStateIsNotStarted(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a")))
+	h.started()
+	h.setUnit("a", "enabled", "")
+	wantText(t, fmt.Sprint(Make(t.Context(), h.env)), "gives no answer")
+	h.setUnit("a", "enabled", "inactive")
+	must(t, Make(t.Context(), h.env))
+	h.wantStarted("")
+}
+
 func TestStoppedUnitRunsOnlyItsNewDefinition(t *testing.T) {
 	h := newHost(t, "")
 	must(t, h.take(signed(1, "a")))

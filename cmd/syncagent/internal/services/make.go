@@ -213,8 +213,8 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 		}
 	}
 	slices.Sort(clashes)
-	rest, masked := h.withoutMasked(ctx, rest)
-	return rest, append(clashes, masked...), nil
+	rest, masked, err := h.withoutMasked(ctx, rest)
+	return rest, append(clashes, masked...), err
 }
 
 // wasOfGroup reports whether the follower has made a service that now counts as made by hand.

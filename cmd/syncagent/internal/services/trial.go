@@ -88,7 +88,9 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		accept()
 		return nil
 	}
-	t.Frozen = slices.DeleteFunc(slices.Clone(t.Old), func(d Definition) bool { return !h.isFrozen(ctx, &d) })
+	if err := h.noteFrozen(ctx, t); err != nil {
+		return err
+	}
 	h.Trial = t
 	if err := h.save(); err != nil {
 		h.Trial = nil
@@ -211,6 +213,9 @@ func (h *host) endTrial(ctx context.Context) error {
 		}
 	}
 	started := h.makeUnits(ctx, true)
+	if ctx.Err() != nil { // only the trial knows which of the disabled units are frozen
+		return ctx.Err()
+	}
 	for _, d := range slices.Concat(t.Old, t.New) {
 		if keeperOf(h.Services, d.To) != nil {
 			continue

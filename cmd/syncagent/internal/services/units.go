@@ -61,14 +61,21 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 	if !changes && !start {
 		return nil
 	}
-	if !h.isFrozen(ctx, d) {
+	frozen, err := h.isFrozen(ctx, d)
+	if err != nil {
+		return err
+	}
+	if !frozen {
 		return h.startUnit(ctx, d)
 	}
 	if err := h.writeSettings(ctx, d); err != nil {
 		return err
 	}
-	if h.Trial == nil || systemd.IsMasked(ctx, d.Unit()) {
+	if h.Trial == nil {
 		return nil
+	}
+	if masked, err := systemd.IsMasked(ctx, d.Unit()); masked || err != nil {
+		return err
 	}
 	_, err = systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", d.Unit()) // the trial may have disabled it
 	return errors.Join(err, h.noteStarting(d, false))
@@ -91,7 +98,11 @@ func (h *host) startUnit(ctx context.Context, d *Definition) error {
 		return err
 	}
 	_, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit())
-	owed := err != nil && (systemd.IsStopped(ctx, d.Unit()) || ctx.Err() != nil)
+	owed := false
+	if err != nil { // systemd itself restarts a unit that has failed
+		stopped, unknown := systemd.IsStopped(ctx, d.Unit())
+		owed = stopped || unknown != nil
+	}
 	_ = h.noteStarting(d, owed) // the next save repeats it
 	if err != nil {
 		return hidden(fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err)

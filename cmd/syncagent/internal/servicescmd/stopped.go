@@ -1,6 +1,7 @@
 package servicescmd
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -27,8 +28,9 @@ func warnOfStopped(ctx context.Context, env *cli.Env, running runningFiles, file
 		if len(names) == 0 {
 			continue
 		}
-		old, _ := running.on(h).For(h.Alias, h.Groups) // after an error the host runs none of them
-		now, _ := file.For(h.Alias, h.Groups)          // CheckAgainst has seen it
+		runs := cmp.Or(running.on(h), running.newest) // a follower that is restarting names no file
+		old, _ := runs.For(h.Alias, h.Groups)         // after an error the host runs none of them
+		now, _ := file.For(h.Alias, h.Groups)         // CheckAgainst has seen it
 		for _, e := range editsOf(old, now) {
 			if e.old == nil || e.next == nil {
 				continue
