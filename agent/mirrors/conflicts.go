@@ -110,8 +110,13 @@ func (c *conflicts) noticed(ctx context.Context, prefix string, takes func(strin
 		return takes(path) && now.Sub(arrived).Abs() >= quiet // the clock may have been reset
 	}
 	var recall []conflict.ID
+	var reported []conflict.Conflict // but not closed, as after a crash
 	count := 0
 	err = c.o.Store.Conflicts(ctx, prefix, ripe, func(one conflict.Conflict, author record.PublicKey) bool {
+		if c.reports.has(one.ID) {
+			reported = append(reported, one)
+			return true
+		}
 		var waits, fetch bool
 		if one.Elsewhere {
 			waits, fetch = c.await(one.ID, slices.ContainsFunc(peers(), func(p p2p.PeerStatus) bool { return p.Peer == author }))
@@ -129,7 +134,7 @@ func (c *conflicts) noticed(ctx context.Context, prefix string, takes func(strin
 	for _, id := range recall {
 		err = errors.Join(err, c.o.Store.Recall(ctx, map[string]record.Version{id.Path: id.Other}))
 	}
-	return open, err
+	return open, errors.Join(err, c.o.Store.CloseConflicts(ctx, reported))
 }
 
 // await reports whether a conflict still waits for its loser's content, and whether to ask for that now. Only a connected author is

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
@@ -25,6 +26,7 @@ func (one *Mirror) askConflicts(ctx context.Context, r conflict.Request) ([]conf
 	}
 	q := &apiv1.ConflictQuestion{Prefix: one.Mirror.Status().Prefix, Found: conflictMessages(r.Found), Saved: conflictMessages(r.Saved)}
 	q.Include, q.Exclude = r.Include, r.Exclude
+	api.RepairText(q)
 	answer, err := prepare(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Conflicts: q}})
 	if err != nil {
 		return nil, err

@@ -190,6 +190,7 @@ func TestPublisherWritesLocalChangesTogether(t *testing.T) {
 	b := newPartBench(t, Options{Mode: ModePush})
 	pub := &publisher{
 		site: b.at, sink: b.src, fetcher: &fetcher{}, settler: newSettler(b.at.dir, true, 0, 0), feedback: &feedbacks{},
+		conflicts: &conflicts{off: true},
 	}
 	var p plan.Plan
 	for _, path := range []string{"cert", "key"} {
