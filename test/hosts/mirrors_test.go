@@ -14,6 +14,8 @@ systemctl daemon-reload; systemctl restart syncagent
 syncagent put /config/app/app.ini one`)
 	r.read("docs/publish.md",
 		example{begins: "mirrors:\n  - {prefix: /site", on: "web1", before: "web1: mkdir /srv/site/web; for i in $(seq 50); do echo $i >/srv/site/web/$i; done", then: "web2: syncagent get /site/web/50"},
+		example{begins: "syncagent mirror /wiki", except: "TestWiki types it"},
+		example{begins: "web2$ syncagent status", except: "TestWiki types it"},
 	)
 	r.read("docs/mirrors.md",
 		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
