@@ -2,11 +2,12 @@ package crdtstore
 
 import (
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
 // DeletedBetween is Deleted for the paths from first to last, in the order of their bytes. The bounds count, and need not be valid
-// paths. It leaves out the paths of rollouts.
+// paths. It leaves out the paths of rollouts, and its items may lack their Mode.
 func (n *Snapshot) DeletedBetween(first, last string, fn func(Item) error) error {
 	scan := func(row rowFunc) error {
 		return n.view.Scan(schema.ShownKey("/"), schema.ShownKey(max(first, "/")), false, func(k, value []byte) (bool, error) {
@@ -21,5 +22,14 @@ func (n *Snapshot) DeletedBetween(first, last string, fn func(Item) error) error
 			return true, row(path, shown)
 		})
 	}
-	return n.eachOf(scan, n.gone, n.findShown, n.deletion, fn)
+	return n.eachOf(scan, n.gone, n.findShown, n.bareDeletion, fn)
+}
+
+// bareDeletion is deletion without reading a segment. The turn that hides an expired value moves its stub into the slot's row, so an
+// entry in a segment that shows nothing is a delete.
+func (n *Snapshot) bareDeletion(l *listed) (*Item, error) {
+	if n.judge || l.slot.State != view.Elsewhere {
+		return n.deletion(l)
+	}
+	return &Item{Path: l.path, Version: l.slot.Version, Author: l.slot.Author, Entry: l.slot.Entry, Deleted: true}, nil
 }
