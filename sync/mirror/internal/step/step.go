@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -31,7 +32,7 @@ import (
 )
 
 // HeldBack is mirror.HeldBack.
-const HeldBack = "held back: "
+const HeldBack = progress.HeldBack
 
 // Directory is the mirror's side: its source, and its files. Paths are relative unless a comment says otherwise.
 type Directory interface {
