@@ -70,6 +70,7 @@ var applications = []app{
 		ask:     "runuser -u postgres -- psql -Atc 'show search_path'",
 		without: "public",
 	},
+	mariaDB,
 	{
 		name: "postfix", file: "/etc/postfix/virtual",
 		prepare: "postconf virtual_alias_domains=shop.test virtual_alias_maps=hash:/etc/postfix/virtual",
