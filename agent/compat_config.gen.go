@@ -243,8 +243,8 @@ type MirrorConfig struct {
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of files whose value has none, such as 0644"`
 	// push and both: also store the modes of files
 	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
-	// both: keep a copy of a local edit that loses, as another file
-	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of a local change that loses a conflict"`
+	// both: keep a copy of an edit that loses, as another file
+	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of an edit that loses a conflict"`
 	// default: the user and group that the agent runs as
 	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
 	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`

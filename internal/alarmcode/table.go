@@ -295,7 +295,7 @@ var (
 			"(--all-hosts: on every host)",
 		ByCause: map[string]string{
 			cause.Removals: "if the values were deleted by mistake: syncagent restore PREFIX --at TIME, or put the files back that " +
-				"this host publishes; if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
+				"this host publishes (mode pull fetches them); if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
 			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
 			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +

@@ -4,16 +4,16 @@ import "testing"
 
 // wikiSetup runs Debian's DokuWiki, which anybody may edit here. The command `save PAGE TEXT` does what a browser does.
 const wikiSetup = `echo '<?php $conf["useacl"] = 0; $conf["updatecheck"] = 0; $conf["dnslookups"] = 0;' >/etc/dokuwiki/local.php
-systemd-run --uid=www-data php -S 127.0.0.1:81 -t /usr/share/dokuwiki
+systemd-run --uid=www-data php -S 127.0.0.1:8081 -t /usr/share/dokuwiki
 cat >/usr/local/bin/save <<'END'
 #!/bin/sh -e
-curl -fsS -o /dev/null "127.0.0.1:81/doku.php?id=$1&do=edit"
-curl -fsS -o /dev/null "127.0.0.1:81/doku.php?id=$1" -d 'do[save]=1' -d prefix=. -d "wikitext=$2"
+curl -fsS -o /dev/null "127.0.0.1:8081/doku.php?id=$1&do=edit"
+curl -fsS -o /dev/null "127.0.0.1:8081/doku.php?id=$1" -d 'do[save]=1' -d prefix=. -d "wikitext=$2"
 END
 chmod +x /usr/local/bin/save`
 
 func wikiShows(page, text string) string {
-	return "curl -fsS -o page '127.0.0.1:81/doku.php?id=" + page + "'; grep " + text + " page"
+	return "curl -fsS -o page '127.0.0.1:8081/doku.php?id=" + page + "'; grep " + text + " page"
 }
 
 // TestWiki types the recipe for two web servers. Both edit one page during a cut.

@@ -77,7 +77,7 @@ policy.
 
 With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
 and deletes the paths of removed files. With --mode both, changes go both ways; of two
-conflicting changes the later one wins, and the other stays in the history. At the first run,
+conflicting changes the later write wins, and status leads to the other. At the first run,
 the store wins over the files that are there, which are kept aside for 30 days.
 
 A file that is there keeps its owner, group and mode, unless its value or a flag sets them.
