@@ -288,8 +288,8 @@ var (
 	MirrorHeld = define(Kind{
 		Code: "mirror-held", Urgency: oldFiles,
 		Means: "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the " +
-			"policy no longer lets this host read them, another host stopped a change that spreads in waves, or there is no room for " +
-			"one of its large files",
+			"policy no longer lets this host read them, another host stopped a change that spreads in waves, there is no room for " +
+			"one of its large files, or the check refuses to undo a local edit",
 		Hint: "repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or " +
 			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
 			"(--all-hosts: on every host)",
@@ -300,6 +300,8 @@ var (
 				"go: syncagent mirror confirm NAME",
 			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
 				"without that file: syncagent mirror confirm NAME",
+			cause.Edited: "if the edit is right, as after the purge of a package: put or delete the value; syncagent status there " +
+				"shows what the check printed. To undo the edit all the same: syncagent mirror confirm NAME",
 			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
 				"there says why; if a check refused it, run the check there by hand, since a local file may be the cause; " +
 				"only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",
