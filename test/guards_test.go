@@ -186,7 +186,7 @@ var guards = []guard{
 	// What keeps a bad change on one host.
 	{"the probe judges a change", `if rb.probes(trial) {`, `if false && rb.probes(trial) {`, "TestProbeRollsBackWhatAReloadAccepted", ""},
 	{"the probe passes only what was loaded", `if loaded && err == nil {`, `if r.Err, loaded = nil, true; loaded {`, "TestProbeDoesNotPassWhatNoCommandLoaded", ""},
-	{"a lost directory gets its last good state", `if s.mayGoBack && (s.o.Waves || now.Refuses()) {`, `if false {`,
+	{"a lost directory gets its last good state", `if refills && (s.o.Waves || now.Refuses()) {`, `if false {`,
 		"TestLostDirectoryIsFilledWithTheLastGoodState", ""},
 	{"a new directory gets what others run", `if err == nil && known {`, `if err == nil && known && false {`, "TestNewHostFillsWithWhatOthersRun", ""},
 	{"a new directory waits for a stopped change", `s.now.Unsure = true`, `s.now.Unsure = false`, "TestG14_NewHostHoldsWhileNobodySaysWhatItRuns", "stopped a change"},
