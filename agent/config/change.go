@@ -25,6 +25,8 @@ func (c Config) Change(old Config) (text []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// withSetting ends the text with one newline. That must not count as a change of a script in the last lines.
+	text = append(bytes.TrimRight(text, "\n"), '\n')
 	want := readAlone(text)
 	inFile := want.config.settings()
 	before := old.settings()

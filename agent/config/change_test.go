@@ -59,6 +59,24 @@ func TestChangeTakesAnyStyle(t *testing.T) {
 	}
 }
 
+func TestChangeTakesAScriptAtTheEnd(t *testing.T) {
+	for _, script := range []string{"|\n    true", "|+\n    true\n\n"} {
+		file := filepath.Join(t.TempDir(), "syncagent.yaml")
+		if err := os.WriteFile(file, []byte("mirrors:\n- prefix: /a\n  dir: /a\n  on_change: "+script), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		old, err := Load(file, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		named := old
+		named.Name = "web1"
+		if text, err := named.Change(old); err != nil || !strings.HasSuffix(string(text), "    true\nname: web1\n") {
+			t.Errorf("%q gives %q, %v", script, text, err)
+		}
+	}
+}
+
 func TestRemovedFirstPolicyNeedsNoRestart(t *testing.T) {
 	with := Config{FirstPolicy: "text"}
 	if _, waiting := new(Config).Reload(&with); len(waiting) != 1 {
