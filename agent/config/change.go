@@ -14,7 +14,7 @@ var (
 	// networkKeys are written at the first setup even if they came from the environment, which the agent may not share.
 	networkKeys = []string{"name", "network", "admins", "listen", "bootstrap"}
 	// placeKeys are written only if the command has changed them.
-	placeKeys = []string{"data_dir", "api.socket", "api.http"}
+	placeKeys = []string{"data_dir", "api.socket"}
 )
 
 // Change returns the text of a file from which old was read, with these settings in place of its own where `syncagent init` and `syncagent

@@ -14,8 +14,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// chooseOwnPlaces completes a configuration that a user without root has typed. Where it leaves data or socket at a default that is
-// closed to that user, they go where init would have put them without a file.
+// chooseOwnPlaces completes a configuration that a user without root has typed. If the setup would fail at the default data_dir, data and
+// socket go where init would have put them without a file. Otherwise both stay, because the file may be meant for another user's agent.
 func (s *setup) chooseOwnPlaces(env *cli.Env) error {
 	if s.old.File == "" || s.file == config.SystemFile {
 		return nil
@@ -24,18 +24,30 @@ func (s *setup) chooseOwnPlaces(env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	choose := func(key, dir string, value *string, own string) {
-		unset := slices.ContainsFunc(settings, func(s config.Setting) bool { return s.Key == key && s.Origin == "default" })
-		if unset && isClosed(dir) {
-			env.Note("using %s as %s, because this user cannot write %s", s.dataFolder(own), key, dir)
-			*value = own
-		}
+	unset := func(key string) bool {
+		return slices.ContainsFunc(settings, func(s config.Setting) bool { return s.Key == key && s.Origin == "default" })
 	}
-	choose("data_dir", s.cfg.DataDir, &s.cfg.DataDir, s.dataDir)
-	if s.cfg.DataDir != config.Default().DataDir { // otherwise this is the user of the unit, for whom systemd makes the socket's directory
-		choose("api.socket", filepath.Dir(s.cfg.API.Socket), &s.cfg.API.Socket, s.socket)
+	movesData := unset("data_dir") && isOutOfReach(s.cfg.DataDir)
+	if movesData {
+		env.Note("using %s as data_dir, because this user cannot write %s", s.dataFolder(s.dataDir), s.cfg.DataDir)
+		s.cfg.DataDir = s.dataDir
+	}
+	run := filepath.Dir(s.cfg.API.Socket)
+	if !unset("api.socket") || !isClosed(run) {
+		return nil
+	}
+	if movesData {
+		env.Note("using %s as api.socket, because this user cannot write %s", s.dataFolder(s.socket), run)
+		s.cfg.API.Socket = s.socket
+	} else {
+		env.Note("this user cannot write %s: to run the agent yourself, set api.socket in %s, as in `api: {socket: agent.sock}`", run, s.file)
 	}
 	return nil
+}
+
+// isOutOfReach reports whether this user may neither enter an absolute directory nor create it.
+func isOutOfReach(dir string) bool {
+	return unix.Access(dir, unix.X_OK) != nil && isClosed(dir)
 }
 
 // isClosed reports whether this user may neither write into an absolute directory nor create it.

@@ -54,6 +54,11 @@ func noteIgnored(env *cli.Env, o setupOptions, cfg config.Config) {
 	if len(o.listen) > 0 && !slices.Equal(o.listen, cfg.Listen) {
 		env.Note("--listen is ignored: change listen in %s", cfg.File)
 	}
+	noteIgnoredHTTP(env, o, cfg)
+}
+
+// noteIgnoredHTTP says that --http does not change an existing file.
+func noteIgnoredHTTP(env *cli.Env, o setupOptions, cfg config.Config) {
 	if o.http != "" && o.http != cfg.API.HTTP {
 		env.Note("--http is ignored: change api.http in %s", cfg.File)
 	}
@@ -176,8 +181,9 @@ func beginSetup(env *cli.Env, o setupOptions) (s setup, err error) {
 	if err := s.chooseOwnPlaces(env); err != nil {
 		return s, err
 	}
-	if s.old.File != "" { // a later refusal would leave the files of half a network
-		if _, err := s.cfg.Change(s.old); err != nil {
+	if s.old.File != "" {
+		noteIgnoredHTTP(env, o, s.old)
+		if _, err := s.cfg.Change(s.old); err != nil { // a later refusal would leave the files of half a network
 			return s, err
 		}
 	}
