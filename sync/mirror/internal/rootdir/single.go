@@ -7,6 +7,7 @@ import (
 
 	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
 )
 
 // OnlyFile returns the name of the one file that a mirror writes into its directory; empty: it writes none, or more.
@@ -21,6 +22,9 @@ func (r Reach) OnlyFile() string {
 // if there is none.
 func ValueIn(file string) (value string, running bool) {
 	dir, name := filepath.Dir(file), filepath.Base(file)
+	if in := filepath.Base(dir); in == layout.LiveLink || layout.IsGeneration(in) { // with swap, links to the file lead there
+		dir = filepath.Dir(dir)
+	}
 	for _, of := range []string{name, ""} { // it shares its directory, or has all of it
 		if !exists(filepath.Join(dir, fsys.MarkerOf(of))) {
 			continue
