@@ -163,14 +163,16 @@ func (d *delivery) row(when string, changed ...string) {
 			d.t.Logf("%s: %d", cell, r.code)
 			byNumber := form == "1" || form == "2"
 			dbUnknown := d.trouble == "off" && byNumber && stage != "stored" && !slices.Equal(changed, []string{"web"})
+			noReader := d.trouble == "off" && form == "connected" && d.narrow && slices.Equal(changed, []string{"db"})
+			warns := dbUnknown || noReader
 			switch {
 			case r.code != want:
 				d.t.Errorf("%s: want exit code %d\n%s", cell, want, r.stderr)
 			case r.code != cli.ExitOK:
 			case !atReturn:
 				d.t.Errorf("%s: want it to return later", cell)
-			case strings.Contains(r.stderr, "db1") != dbUnknown:
-				d.t.Errorf("%s: want a warning about db1: %t\n%s", cell, dbUnknown, r.stderr)
+			case strings.Contains(r.stderr, "db1") != warns:
+				d.t.Errorf("%s: want a warning about db1: %t\n%s", cell, warns, r.stderr)
 			}
 		}
 	}
