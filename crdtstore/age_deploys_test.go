@@ -7,6 +7,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/aged"
+	"syncagent/internal/testslow"
 )
 
 // deploysOf returns the blocks of a site that b has deployed once a day, with ten deploys in each.
@@ -31,11 +32,11 @@ func TestAge_JoinWantsNoFileThatWasDeletedLongAgo(t *testing.T) {
 
 // All deploys wait for a page that no host has any more, until the last block brings a newer one.
 func TestAge_NoTurnReadsAllDeploys(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	const deploys, files = 120, 40
 	n, a, _, _ := three(t, 1)
 	blocks := n.deploysOf(deploys, files)
-	a.takeAll(blocks[:len(blocks)-1])
 	a.stop()
 	o := n.options("a")
 	o.kv, o.chunks, o.Clock = a.disk, a.disk.chunks, a.clock
@@ -45,11 +46,11 @@ func TestAge_NoTurnReadsAllDeploys(t *testing.T) {
 	}
 	defer s.Close()
 	a.Store = s
-	last, _, _, err := s.check(s.self, blocks[len(blocks)-1:])
+	parcels, _, _, err := s.check(s.self, blocks)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.loop.Add(&apply.Ingest{From: s.self, Parcels: last})
+	s.loop.Add(&apply.Ingest{From: s.self, Parcels: parcels})
 	for turn := 0; s.loop.Due(); turn++ {
 		read := a.rowsRead(func() { err = s.loop.Step() })
 		if slots := 2 * deploys * files; err != nil || read > slots {
