@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
@@ -92,7 +93,7 @@ func (k *keeper) look(mirrors []state, now time.Time) {
 		m := &mirrors[i]
 		key := cmp.Or(m.key, m.status.GetDir()) + " " + m.status.GetPrefix()
 		runs := m.goodVersions()
-		mayStayBehind := m.guarded || m.gate != nil || m.good.known || len(runs) > 0
+		mayStayBehind := m.guarded || m.gate != nil || m.good.known || len(runs) > 0 || m.status.GetCause() == cause.NoRoom
 		if k.mirrors[key] == nil && !mayStayBehind {
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )
@@ -124,6 +125,23 @@ func TestKeeperIgnoresAMirrorThatTakesEveryChange(t *testing.T) {
 	b.looks(1, appMirror(statePaused))
 	if len(b.shownAt) > 0 {
 		t.Errorf("kept: %v", b.shownAt)
+	}
+}
+
+func TestKeeperFreezesAPlainMirrorWhileItWaitsForRoom(t *testing.T) {
+	b, held, works := newKeeperBench(t), appMirror(mirror.StateHeld), appMirror(mirror.StateOK)
+	held.status.Cause = cause.NoRoom
+	works.good.known = false
+	since := b.now
+	b.looks(1, held)
+	b.restart()
+	b.looks(releaseLooks, held)
+	if !slices.EqualFunc(b.shownAt["/app"], []time.Time{since}, time.Time.Equal) {
+		t.Errorf("held since %s: %v", since, b.shownAt)
+	}
+	b.looks(releaseLooks, works)
+	if len(b.shownAt)+len(b.mirrors) > 0 {
+		t.Errorf("with room: %v, %v", b.shownAt, b.mirrors)
 	}
 }
 
