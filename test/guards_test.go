@@ -176,8 +176,8 @@ var guards = []guard{
 		"TestBrokenFrames", ""},
 
 	{"no byte of what its author may not write", `if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
-			continue`, `if false {
-			continue`, "TestG6_UnauthorisedWriteIsNeverVisible", "stored a value"},
+			// Its entry is not stored`, `if false {
+			//`, "TestG6_UnauthorisedWriteIsNeverVisible", "stored a value"},
 
 	// What a crash leaves.
 	{"a split commit is undone", `if err := db.undoSplit(); err != nil {`, `if err := error(nil); err != nil {`,

@@ -116,6 +116,8 @@ func TestApplications(t *testing.T) {
 	if testing.Short() {
 		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return !a.quick })
 		hosts = 1
+	} else if !isDebian12() { // see debian12Packages
+		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return a.name == "postgresql" || a.name == mariaDB.name })
 	}
 	s := servers{network(t, hosts, hosts), apps}
 	s.takeOver()

@@ -48,6 +48,24 @@ const (
 // extraPackages are those that a test needs beside the system, unless it runs with -short.
 var extraPackages = map[string]string{applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki"}
 
+// debian12Packages are left out on other releases: docs/etc.md has the paths of PostgreSQL 15, and Debian 11 has no such plugin.
+var debian12Packages = []string{"postgresql", "mariadb-server", "mariadb-plugin-provider-lz4"}
+
+// isDebian12 reports whether the hosts run the release for which the documents give paths and units.
+func isDebian12() bool {
+	_, release, _ := mirror() // without a release, no host starts
+	return release == "bookworm"
+}
+
+// packagesOf returns the extraPackages of a test that suit the hosts' release.
+func packagesOf(test string) string {
+	names := strings.Fields(extraPackages[test])
+	if !isDebian12() {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(debian12Packages, name) })
+	}
+	return strings.Join(names, " ")
+}
+
 // base has the layers of the system that all hosts begin with, as an overlay mount names them. It is empty if none can be started.
 var base = os.Getenv("HOSTS_BASE")
 
@@ -190,7 +208,7 @@ func runApart() error {
 		if extraPackages[test] == "" || testing.Short() {
 			return usual()
 		}
-		larger, err := withApplications(system, extraPackages[test])
+		larger, err := withApplications(system, packagesOf(test))
 		if err != nil {
 			return "", err
 		}

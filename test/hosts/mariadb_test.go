@@ -19,6 +19,9 @@ var mariaDB = app{
 // TestMariaDB: the database keeps running through three events in which nobody has put a bad value.
 func TestMariaDB(t *testing.T) {
 	testslow.Mark(t)
+	if !isDebian12() {
+		t.Skip("it needs the packages of Debian 12")
+	}
 	const (
 		plugin = "/etc/mysql/mariadb.conf.d/provider_lz4.cnf"
 		calm   = "syncagent status >status; ! grep ALARM status"
