@@ -31,13 +31,16 @@ func (s *undoSearch) refused(undos []plan.Item) []plan.Item {
 	rest := withoutItems(undos, s.good)
 	for n := 0; n < len(rest) && len(rest) > 1; n++ { // halves may have parted files that pass only together
 		if s.add(slices.Concat(rest[:n], rest[n+1:])) {
-			return rest[n : n+1]
+			rest = rest[n : n+1]
 		}
 		if s.isOver() {
 			break
 		}
 	}
 	if !editsPass && len(s.good) == 0 {
+		return nil
+	}
+	if len(rest) > 0 && len(s.good) > 0 && s.add(rest) { // another mirror may have repaired the cause during the search
 		return nil
 	}
 	return rest

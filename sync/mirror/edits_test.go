@@ -76,3 +76,36 @@ func TestEveryKindOfEditStaysIfTheCheckNeedsIt(t *testing.T) {
 		}
 	}
 }
+
+// Another mirror may repair what the same check has failed for.
+func TestNoEditStaysForAFailureThatEndsDuringTheSearch(t *testing.T) {
+	t.Parallel()
+	for failures := range 20 {
+		runs := 0
+		search := undoSearch{inTime: func() bool { return true }, passes: func([]plan.Item) bool {
+			runs++
+			return runs > failures
+		}}
+		if stay := search.refused([]plan.Item{{Path: "a"}, {Path: "b"}, {Path: "c"}}); len(stay) > 0 {
+			t.Errorf("%v stay after %d failures", plan.Paths(stay), failures)
+		}
+	}
+}
+
+func TestSingleFileKeepsAnEditAndIsRefilled(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.File = "plugin"
+	b.opt.Value = true
+	b.opt.Check = shell(`[ ! -e '` + b.dir + `.purged' ] || ! grep -rs loads "$SYNCAGENT_STAGED"`)
+	b.src.write(put("/p/plugin", "loads"))
+	b.mustOnce()
+	must(t, os.WriteFile(b.dir+".purged", nil, 0o644), os.Remove(b.path("plugin")))
+	if err := b.once(); err == nil || !strings.Contains(err.Error(), whyEditStays) {
+		t.Errorf("error %v", err)
+	}
+	b.expectShown("")
+	must(t, os.RemoveAll(b.dir))
+	b.mustOnce()
+	b.expectShown("plugin=loads")
+}
