@@ -23,7 +23,7 @@ type backlog struct {
 // block is called before the pass waits for a command, and the result afterwards. First says that it is the first run for these files.
 func (b *backlog) block(first bool) (end func()) {
 	rest := b.stepper.Rest()
-	stepsWait := rest.Steps && !b.onlyRetries
+	stepsWait := rest.Delayed || (rest.Steps && !b.onlyRetries)
 	box := b.arrivals.box
 	counts := func(path string, _ Change) bool { return b.filter.Takes(b.o.relative(path)) }
 	waits := func() bool {

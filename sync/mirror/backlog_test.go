@@ -2,11 +2,16 @@ package mirror
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"syncagent/internal/bubble"
+	"syncagent/internal/pause"
 	"syncagent/sync/trigger"
 )
 
@@ -72,4 +77,61 @@ func TestNothingWaitsForOvertime(t *testing.T) {
 			eventually(t, "the key is gone", func() bool { return !strings.Contains(stateOf(g.dir), "key=1") })
 		})
 	}
+}
+
+// runSlow has a mirror with check and rollback, in virtual time. Once it has its files, its check refuses the script, and its command takes so long.
+func runSlow(t *testing.T, takes time.Duration) *deployBench {
+	b := &deployBench{bench: newGuardedBench(t, "check", "rollback").bench}
+	b.source = &receivingSource{fakeSource: b.src}
+	b.opt.NoWatch = true
+	b.opt.Timeout = 30 * time.Second
+	b.src.write(put("/p/page", "1"), put("/p/1.js", "x"), put("/p/key", "x"))
+	var err error
+	b.m, err = New(b.source, b.opt)
+	must(t, err)
+	began := time.Now()
+	b.m.run = func(ctx context.Context, c trigger.Command, _ []byte, env []string) (r trigger.Result) {
+		switch {
+		case time.Since(began) < time.Second:
+		case c.Args[0] == "check":
+			if strings.Contains(stateOf(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")), "1.js") {
+				r.Err = errors.New("exit status 1")
+			}
+		case !pause.For(ctx, min(takes, c.Timeout)), takes > c.Timeout:
+			r.Err = trigger.ErrTimedOut
+		}
+		return r
+	}
+	b.start(b.m)
+	b.after(time.Second, "ok 1.js=x key=x page=1")
+	return b
+}
+
+func TestEditThatStaysEndsNoOvertime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := runSlow(t, 40*time.Second)
+		must(t, os.Remove(b.path("1.js")))
+		b.after(5*time.Minute, "held key=x page=1")
+		b.src.write(put("/p/page", "2"))
+		b.after(75*time.Second, "incomplete key=x page=1")
+		if problems := b.m.Status().Problems; strings.Contains(fmt.Sprint(problems), "failed too") {
+			t.Errorf("the run of the rollback was cut short: %v", problems)
+		}
+	})
+}
+
+func TestDelayedChangeWaitsForNoOvertime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := runSlow(t, time.Hour)
+		b.src.writeFor(Revoked, del("/p/key"))
+		b.after(20*time.Minute, "incomplete 1.js=x page=1")
+		b.deploy(Incoming{})
+		for began := time.Now(); stateOf(b.dir) != "page=2"; time.Sleep(time.Second) {
+			if time.Since(began) > 2*time.Minute {
+				t.Fatal("the change still waits")
+			}
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 // Rest is the work that a command may delay, although the source reports no further change.
 type Rest struct {
 	Steps      bool      // the plan has parts that get a step of their own, at least if the one under way is refused
+	Delayed    bool      // a change waits for a large value, for some seconds at most
 	Superseded bool      // the last good state has versions that the source does not show, so it reports no revocation of them
 	Expiry     time.Time // when the first of those expires; zero: never
 }
@@ -17,6 +18,7 @@ type Rest struct {
 // Rest returns what is left beside the step that is under way, or after the last one.
 func (s *Stepper) Rest() Rest {
 	r := s.rest
+	r.Delayed = s.delay == BriefDelay && len(s.now.Delayed) > 0
 	r.Superseded = len(s.now.Pending.Files)+len(s.o.Gate.SetAside())+len(s.now.Delayed) > 0 || s.o.Journal.Summary().Refuses()
 	r.expect(s.now.NextExpiry)
 	return r
@@ -35,8 +37,10 @@ func (s *Stepper) noteRest(all *parts) (end func()) {
 			s.rest.expect(i.Base.Expires)
 		}
 	}
+	// The undo of an edit that stays is in every plan.
+	duties := slices.DeleteFunc(slices.Concat(all.duties, all.lastGood), func(i plan.Item) bool { return !i.RemoteChange() })
 	kinds := 0
-	for _, items := range []int{len(all.change), len(all.exempt), len(all.aside), len(all.duties) + len(all.lastGood)} {
+	for _, items := range []int{len(all.change), len(all.exempt), len(all.aside), len(duties)} {
 		kinds += min(items, 1)
 	}
 	undivided := s.o.Composer != nil && !s.mayStayBehind() // a text is divided only after its refusal
