@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -185,8 +186,9 @@ func (g *waveGate) note(s *state) {
 	if refuses && !s.failsInPlace() {
 		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
 	}
+	onlyEditsStay := s.status.GetCause() == cause.Edited && s.status.GetPending() == 0
 	switch {
-	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
+	case (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace():
 		g.announce(false)
 		g.memory.update(g.dir, (*gateMemory).works)
 	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:

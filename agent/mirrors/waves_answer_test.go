@@ -7,6 +7,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -161,6 +162,12 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 		{"it failed, and has recovered", func(a *asked) {
 			a.failedAt(at(1))
 			a.gate.note(&state{status: a.status, last: progress.Verdict{Result: progress.ResultPassed}})
+			a.refuse()
+		}, refusal},
+		{"it has recovered while a local edit stays", func(a *asked) {
+			a.failedAt(at(1))
+			held := &apiv1.Mirror{State: string(mirror.StateHeld), Cause: cause.Edited}
+			a.gate.note(&state{status: held, last: progress.Verdict{Result: progress.ResultPassed}})
 			a.refuse()
 		}, refusal},
 		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, tries},
