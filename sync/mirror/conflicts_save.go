@@ -74,6 +74,9 @@ func (r *rescuer) publishCopy(ctx context.Context, c *conflict.Conflict, loser F
 		return nil
 	}
 	e := Edit{Path: r.o.absolute(aside), Expires: winner.Expires}
+	if e.Expires.IsZero() { // a temporary grant must not become a lasting one
+		e.Expires = loser.Expires
+	}
 	mode := narrowed(r.o.desiredOf(loser).Mode, winner.Mode&file.Mode().Perm())
 	if loser.Mode != 0 || winner.SourceMode != 0 || mode != r.o.fileMode() {
 		e.Mode = uint16(mode)

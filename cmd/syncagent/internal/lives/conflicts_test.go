@@ -120,6 +120,21 @@ conflict at /app/back: a removal on ann\S* lost to an edit on bob.*\n.*$`).FindS
 	})
 }
 
+func TestConflictCopyOfATemporaryValueExpires(t *testing.T) {
+	withWriters(t, func(w *writers) {
+		w.bob.run("peers", "pause")
+		w.do(w.ann, "put /app/file grant --ttl 30m")
+		w.do(w.bob, "put /app/file b")
+		w.meet()
+		w.wantCopy("grant")
+		w.switchOff(time.Hour)
+		w.meet()
+		if copies := append(w.copies(w.ann), w.copies(w.bob)...); len(copies) > 0 {
+			w.t.Errorf("after the loser's expiry, the copies are %q", copies)
+		}
+	})
+}
+
 func TestConflictAfterACutOfEightDaysIsReportedForSeven(t *testing.T) {
 	for name, text := range map[string]string{"small": "a", "large": strings.Repeat("a", 300<<10)} {
 		t.Run(name, func(t *testing.T) {
