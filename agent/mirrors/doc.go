@@ -19,7 +19,7 @@
 //	look     one round in which a gate asks other hosts about its change
 //	stopped  said of a change that this host or another one has refused
 //	aside    said of values with a TTL behind a stopped change. They are tried on top of the last good files, through a second gate
-//	held     said of a value that is aside, and that another host has refused
+//	held     said of a value that is aside, and that another host has refused. For a mirror that is held, see package mirror
 //	lifted   said of such a hold once the value has passed on that host. The value then waits for a turn like a new one
 //	fill     the first files of a directory. With waves they are what other hosts run, which may differ from the store
 //	steady   the view of the store in which a renewed value keeps its first version, see package staging
@@ -31,7 +31,7 @@
 //
 //	mirror.go      joins a mirror or template with its commands
 //	settings.go    turns settings into options; self.go replaces {self} in them
-//	source*.go     reads values and writes edits, directly or over HTTP (transport.go)
+//	source*.go     reads values and writes edits, directly or over HTTP (transport.go); source_incoming.go asks for large values on their way
 //	template_*.go  gives a template one state of the store, and caches its values
 //	state*.go      describes the mirror, and converts that record to a report and back
 //	report.go      sends the reports of a service; start.go reports for one that is still starting
@@ -40,16 +40,18 @@
 //
 // These parts belong to the Set, in the agent.
 //
-//	group*.go     runs the mirrors of the configuration; hung.go leaves out those whose mount hangs
-//	services*.go  takes the reports of services, passes commands to them, and remembers those that have ended
-//	pauses.go     remembers how far a paused mirror had come
-//	prepare.go    answers what a mirror must know before it reads, such as whether the store has caught up (catchup.go)
-//	control.go    serves status and the commands of operators
-//	progress.go   answers --wait; hurry.go passes on that somebody waits
-//	alarms.go     derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
-//	kept.go       has the store keep the versions that mirrors run
-//	silence.go    decides when an expired value may leave a template, by contacts.go and left.go
-//	renewed.go    translates between the versions of a renewed value
+//	group*.go      runs the mirrors of the configuration; hung.go leaves out those whose mount hangs
+//	services*.go   takes the reports of services, passes commands to them, and remembers those that have ended.
+//	               services_single.go lets a single file answer only for its value
+//	pauses.go      remembers how far a paused mirror had come
+//	prepare.go     answers what a mirror must know before it reads, such as whether the store has caught up (catchup.go)
+//	control.go     serves status and the commands of operators; control_deletes.go confirms a publisher's removals for all hosts
+//	conflicts*.go  hands the conflicts of mode both to the mirrors, and reports those whose losers they have saved
+//	progress.go    answers --wait; hurry.go passes on that somebody waits
+//	alarms.go      derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
+//	kept.go        has the store keep the versions that mirrors run
+//	silence.go     decides when an expired value may leave a template, by contacts.go and left.go
+//	renewed.go     translates between the versions of a renewed value
 //
 // # Waves
 //
