@@ -242,3 +242,27 @@ func TestRemovalsAreCountedWithTheLargeFilesThatReplaceThem(t *testing.T) {
 		}
 	})
 }
+
+func TestLastFilesWaitForTheLargeFileThatReplacesThem(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		archive := Incoming{Path: "/p/2.tar", Version: record.Version{HLC: 1}}
+		heldFor := func(want string) {
+			b.t.Helper()
+			b.after(time.Minute, "held 1.js=x page=1")
+			if got := b.m.Status().Cause; got != want {
+				b.t.Errorf("the cause is %s, want %s", got, want)
+			}
+		}
+		b.source.expect(archive)
+		b.src.write(del("/p/page"), del("/p/1.js"))
+		b.after(2*time.Second, "syncing 1.js=x page=1")
+		archive.NoRoom = true
+		b.source.expect(archive)
+		heldFor(cause.NoRoom)
+		b.m.SkipWithoutRoom()
+		heldFor(cause.Removals)
+		b.source.expect()
+		b.src.write(put("/p/2.tar", "x"))
+		b.after(0, "ok 2.tar=x")
+	})
+}

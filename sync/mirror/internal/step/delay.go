@@ -32,15 +32,18 @@ func (s *Stepper) SetDelay(d Delay) {
 	s.now.Delayed = nil
 }
 
-// DelayRemovals takes the removals out of a delayed plan that it would begin to hold. With the missing files they may not be too many.
+// DelayRemovals takes the removals out of a delayed plan that it would begin to hold. With the missing files they may not be too many,
+// nor the last ones.
 func (s *Stepper) DelayRemovals(p *plan.Plan) {
-	p.Held = slices.DeleteFunc(p.Held, func(i plan.Item) bool {
+	delay := func(i plan.Item) bool {
 		waits := s.delay != NoDelay && !i.Base.Held && !s.causes[i.Path].void()
 		if waits {
 			s.noteDelayed(i)
 		}
 		return waits
-	})
+	}
+	p.Held = slices.DeleteFunc(p.Held, delay)
+	p.Emptied = slices.DeleteFunc(p.Emptied, delay)
 }
 
 func (s *Stepper) noteDelayed(items ...plan.Item) {
