@@ -116,8 +116,9 @@ func TestApplications(t *testing.T) {
 	if testing.Short() {
 		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return !a.quick })
 		hosts = 1
-	} else if !isDebian12() { // see debian12Packages
-		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return a.name == "postgresql" || a.name == mariaDB.name })
+	} else if !isDebian12() {
+		others := []string{"postgresql", mariaDB.name, "postfix"} // see debian12Packages; Debian 13 has no unit postfix@-
+		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return slices.Contains(others, a.name) })
 	}
 	s := servers{network(t, hosts, hosts), apps}
 	s.takeOver()

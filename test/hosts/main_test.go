@@ -243,9 +243,10 @@ func uncompressed(pkg, scratch string) (string, error) {
 // The layer also masks what no host uses and each would pay for: logins, the timers of apt, and the generators for disks, terminals
 // and init scripts, which run at every daemon-reload.
 func installed(pkg, system, layer string) (string, error) {
-	cmd := exec.Command("unshare", "--mount", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
+	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
 mkdir -m 755 /mnt/upper /mnt/work /mnt/root
 mount -t overlay overlay -o "lowerdir=$2,upperdir=/mnt/upper,workdir=/mnt/work" /mnt/root
+mount -t proc proc /mnt/root/proc # the systemd-sysusers of Debian 11 needs it
 cp "$1" /mnt/root/root/syncagent.deb
 env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot /mnt/root sh -ec '
 	dpkg -i /root/syncagent.deb
