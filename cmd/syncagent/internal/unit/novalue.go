@@ -6,6 +6,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
 )
@@ -19,7 +21,13 @@ func NoteNoValue(env *cli.Env, prefix, destination string) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		env.Note("%s does not exist until a value comes", destination)
-	case err == nil && info.IsDir():
+	case err == nil && info.IsDir() && !hasOtherFiles(destination):
 		env.Note("%s is a directory for now; if you meant a single file, put a value at %s", destination, prefix)
 	}
+}
+
+// hasOtherFiles reports whether a directory has more than the mirror's own bookkeeping. No file replaces such a directory.
+func hasOtherFiles(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".syncagent") })
 }
