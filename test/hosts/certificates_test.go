@@ -60,6 +60,7 @@ syncagent put /authority/ca.crt @ca.crt --wait all`)
 		r.host(name).soon(`syncagent get /authority/ca.crt >/usr/local/share/ca-certificates/authority.crt
 update-ca-certificates
 curl -sS https://web3:15000/roots/0 >/root/root.pem
+echo >>/etc/letsencrypt/cli.ini # on Debian 11, its last line has no end
 cat >>/etc/letsencrypt/cli.ini <<END
 server = https://web3:14000/dir
 agree-tos = true

@@ -117,7 +117,7 @@ func TestApplications(t *testing.T) {
 		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return !a.quick })
 		hosts = 1
 	} else if !isDebian12() {
-		others := []string{"postgresql", mariaDB.name, "postfix"} // see debian12Packages; Debian 13 has no unit postfix@-
+		others := []string{"postgresql", mariaDB.name, "postfix", "cron"} // see debian12Packages, and the head of the page
 		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return slices.Contains(others, a.name) })
 	}
 	s := servers{network(t, hosts, hosts), apps}

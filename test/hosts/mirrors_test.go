@@ -79,5 +79,5 @@ sed -i s,/etc/ssl/web,/run/web, /etc/nginx/sites-enabled/tls; systemctl restart 
 		t.Fatal(err)
 	}
 	web.soon("systemctl is-active nginx")
-	web.must("! journalctl --boot --unit nginx | grep -i fail")
+	web.must("! journalctl --boot --unit nginx | grep -v 'parse PID' | grep -i fail") // an older nginx writes its PID late
 }
