@@ -158,10 +158,7 @@ web1: ` + shop + ` web1 web2 web3
 web2: ` + mailKey + " | " + latest,
 		},
 		example{begins: "mkdir -p /var/www/acme", on: "web1"},
-		example{
-			begins: "lego", on: "web1", then: "web1: serving www.example.com /etc/lego/certificates/www.example.com.crt web1 web2 web3",
-			with: map[string]string{"lego run": "lego --server https://web3:14000/dir", "--deploy-hook": "run --run-hook"}, // Debian has lego 4
-		},
+		legoExample(r.host("web1")),
 		example{
 			begins: "acme.sh", on: "web1", then: `web1: serving www.example.com /root/acme.sh/certificates/fullchain.cer web1 web2 web3
 web3: test ! -e /etc/ssl/web/www.example.com/www.example.com.conf
@@ -183,4 +180,15 @@ lab: cp -p /mnt/web1/root/etc/syncagent/admin.key /mnt/web2/root/etc/syncagent/`
 			then: "web2: ! syncagent get /demo/void\nweb1: " + www + " web2 web3; " + shop + " web2 web3",
 		},
 	)
+}
+
+// legoExample types the example of lego for version 4, which Debian 12 and 13 have.
+func legoExample(h *host) example {
+	if _, err := h.run("grep -q bullseye /etc/os-release"); err == nil {
+		return example{begins: "lego", except: "the lego of Debian 11 has no hook for a first certificate"}
+	}
+	return example{
+		begins: "lego", on: "web1", then: "web1: serving www.example.com /etc/lego/certificates/www.example.com.crt web1 web2 web3",
+		with: map[string]string{"lego run": "lego --server https://web3:14000/dir", "--deploy-hook": "run --run-hook"},
+	}
 }

@@ -25,7 +25,7 @@ const servesBoth = `for name in www.example.com shop.example.org; do ` +
 func TestServices(t *testing.T) {
 	const (
 		settings = "/etc/syncagent/mirror-certs.env"
-		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@certs | grep -c '^Started syncagent-mirror@certs'"
+		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@certs | grep -c '^Started syncagent.mirror.certs'"
 	)
 	give := func(name string) string {
 		return strings.ReplaceAll("lab: install -m 600 /mnt/web1/root/root/invitation /mnt/NAME/root/root/\nNAME: mv invitation /run/\n", "NAME", name)
