@@ -48,7 +48,7 @@ var below = map[string][]string{
 	"agent/doctor":           {"agent/alarm", "agent/api", "agent/certs", "agent/client", "agent/config", "agent/keys", "agent/internal/fleet", "agent/internal/kv", "agent/server/listen", "p2p", "acl", "crdtstore/record"},
 	"agent/internal/host":    {"agent/config"},
 	"agent/internal/kv":      {"agent/internal/kv", "agent/internal/fake", "agent/api", "agent/index", "agent/server/access", "acl", "crdtstore", "crdtstore/record"},
-	"agent/internal/fleet":   {"agent/internal/fleet", "agent/internal/fake", "agent/internal/kv", "agent/alarm", "agent/api", "agent/server/access", "acl", "crdtstore", "crdtstore/record", "p2p"},
+	"agent/internal/fleet":   {"agent/internal/fleet", "agent/internal/fake", "agent/internal/kv", "agent/alarm", "agent/api", "agent/rollout", "agent/server/access", "acl", "crdtstore", "crdtstore/record", "p2p"},
 	"agent/internal/fake":    {"agent/internal/fleet", "agent/internal/kv", "agent/api", "acl", "crdtstore", "crdtstore/record", "p2p"},
 	"agent/keys":             {"agent/api", "crdtstore/record", "configs/usertext"},
 	"agent/index":            {"agent/api", "crdtstore", "acl", "crdtstore/record"},

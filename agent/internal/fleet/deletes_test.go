@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/internal/fake"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/rollout"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -172,6 +173,26 @@ func TestHostsFindsADeleteThatIsNotShown(t *testing.T) {
 	}
 	if h, err := n.hosts(asAgent(t), "/site", false); err != nil || h.GetError() != "" {
 		t.Errorf("as a rollout asks: %v, %v", h, err)
+	}
+}
+
+func TestHostsExpectsNoRemovalOfWhatARolloutAddsAgain(t *testing.T) {
+	n := newPair(t)
+	n.files.left = oneDelete
+	for _, step := range []struct {
+		event crdtstore.EventType
+		path  string
+		done  bool
+	}{
+		{crdtstore.EventPut, rollout.DriverPath("/site"), false},
+		{crdtstore.EventPut, rollout.FilePath("/site", "b/300"), true},
+		{crdtstore.EventDelete, rollout.DriverPath("/site"), false},
+	} {
+		item := crdtstore.Item{Path: step.path, Version: record.Version{HLC: 2 * oldDeletes}}
+		n.web1.store.Events = append(n.web1.store.Events, crdtstore.Event{Type: step.event, Item: item})
+		if h, err := n.hosts(asAgent(t), "/site/b", true); err != nil || (h.GetError() == "") != step.done {
+			t.Errorf("%+v: %v, %v", step, h, err)
+		}
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
 
 	"syncagent/agent/api"
+	"syncagent/agent/rollout"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -75,7 +77,7 @@ func (q *Querier) findRemoval(ctx context.Context, h *hostProgress, list deleteL
 			return err
 		}
 		for i, r := range answer.Of {
-			if !d.lacksRemoval(part[i], r) {
+			if !d.lacksRemoval(part[i], r) || q.returnsByRollout(part[i]) {
 				continue
 			}
 			alone, err := q.askOnce(ctx, h.key, part[i]) // the first fault may be that of another path
@@ -90,6 +92,25 @@ func (q *Querier) findRemoval(ctx context.Context, h *hostProgress, list deleteL
 		}
 	}
 	return nil
+}
+
+// returnsByRollout reports whether a rollout has a later value for a deleted path. The hosts that it has reached rightly have the file.
+func (q *Querier) returnsByRollout(deleted progress.PathVersion) bool {
+	snap, err := q.own.Store.Snapshot()
+	if err != nil {
+		return false
+	}
+	defer snap.Close()
+	for prefix := range record.Prefixes(path.Dir(deleted.Path)) {
+		if _, runs, err := snap.Shown(rollout.DriverPath(prefix)); err != nil || !runs {
+			continue
+		}
+		staged, visible, err := snap.Shown(rollout.FilePath(prefix, record.Relative(prefix, deleted.Path)))
+		if err == nil && visible && staged.Compare(deleted.Version) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // askOnce returns an answer about each of the versions, or an error.
