@@ -19,7 +19,7 @@ var (
 
 // Change returns the text of a file from which old was read, with these settings in place of its own where `syncagent init` and `syncagent
 // join` decide them. All else in it stays. The text is nil if nothing changes. If the result would not read as expected, the error says
-// which lines to write.
+// which lines to write. A setting that a variable overrides cannot change.
 func (c Config) Change(old Config) (text []byte, err error) {
 	text, err = readFile(c.File)
 	if err != nil {
@@ -30,11 +30,16 @@ func (c Config) Change(old Config) (text []byte, err error) {
 	want := readAlone(text)
 	inFile := want.config.settings()
 	before := old.settings()
+	environment := read("", nil, os.LookupEnv, nil)
 	var lines, keys []string
 	for i, s := range c.settings() {
 		changed := s.yaml() != before[i].yaml()
 		ofNetwork := slices.Contains(networkKeys, s.key) && (changed || old.Network == "")
 		ofPlace := slices.Contains(placeKeys, s.key) && changed
+		if variable := environment.sources[s.key]; variable != "" && ofNetwork && changed {
+			return nil, api.Errorf(api.CodeBadConfig, "cannot change %s in %s: the variable %s overrides it", s.key, c.File, variable).
+				WithHint("unset the variable, or set it to %s", s.text())
+		}
 		if (ofNetwork || ofPlace) && s.yaml() != inFile[i].yaml() {
 			text = withSetting(text, s)
 			inFile[i].value.Set(s.value)

@@ -89,3 +89,29 @@ func TestRemovedFirstPolicyNeedsNoRestart(t *testing.T) {
 		t.Errorf("after removing it, %q are applied and %q wait", applied, waiting)
 	}
 }
+
+func TestChangeRefusesWhatAVariableOverrides(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "syncagent.yaml")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SYNCAGENT_NAME", "web1")
+	t.Setenv("SYNCAGENT_BOOTSTRAP", "db1")
+	old, err := Load(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := old.Change(old); err != nil || !strings.Contains(string(text), "name: web1") {
+		t.Errorf("the values of the variables give %q, %v", text, err)
+	}
+	for variable, change := range map[string]func(*Config){
+		"SYNCAGENT_NAME":      func(c *Config) { c.Name = "web2" },
+		"SYNCAGENT_BOOTSTRAP": func(c *Config) { c.Bootstrap = []string{"db2:7424"} },
+	} {
+		next := old
+		change(&next)
+		if _, err := next.Change(old); err == nil || !strings.Contains(err.Error(), variable) {
+			t.Errorf("%s: %v", variable, err)
+		}
+	}
+}
