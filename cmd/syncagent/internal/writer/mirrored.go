@@ -18,6 +18,7 @@ func (i *Importer) leavesToMirror(v *convert.Value, path string) bool {
 	rendered, renders := renderedByTemplate(file)
 	if behind := behindLink(file); behind != "" && value == "" && !rendered {
 		value, mirrors = mirroredValue(behind)
+		rendered, _ = renderedByTemplate(behind) // the link may have been made to publish it
 	}
 	warn := func(format string, args ...any) {
 		i.bar.Clear()
