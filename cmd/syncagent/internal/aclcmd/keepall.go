@@ -104,20 +104,30 @@ func checkKeptBefore(ctx context.Context, env *cli.Env, who string, key record.P
 	if err != nil {
 		return err
 	}
-	policy := acl.CompileFile(now.Network, now.File)
-	isKept := func(w *apiv1.WrittenEntry) bool {
-		v, _, err := record.ParseVersion(w.GetEntry().GetVersion())
-		return err == nil && policy.Allowed(key, nil, v)
+	kept := countKept(now, key, written)
+	if kept == len(written) {
+		return nil
 	}
 	hasPath := func(w *apiv1.WrittenEntry) bool { return w.GetEntry().GetPath() != "" } // the heartbeats of an invited host have none
 	hint := fmt.Sprintf("for a week, this brings void versions back:\n  syncagent acl revoke %[1]s --since 3650d > written\n"+
 		"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", key)
-	if slices.ContainsFunc(written, hasPath) && !slices.ContainsFunc(written, isKept) {
+	if slices.ContainsFunc(written, hasPath) && kept == 0 {
 		return cli.Usagef("%s is revoked already, and its versions are void: --keep-all does not bring them back", who).WithHint("%s", hint)
 	}
 	env.Warn("%s was revoked already, so --keep-all keeps no further versions", who)
 	env.Hint("%s", hint)
 	return nil
+}
+
+// countKept returns how many of the versions of a revoked key the policy keeps.
+func countKept(p *cli.Policy, key record.PublicKey, written []*apiv1.WrittenEntry) (kept int) {
+	policy := acl.CompileFile(p.Network, p.File)
+	for _, w := range written {
+		if v, _, err := record.ParseVersion(w.GetEntry().GetVersion()); err == nil && policy.Allowed(key, nil, v) {
+			kept++
+		}
+	}
+	return kept
 }
 
 // adviseReview tells how to find an intruder's writes among the kept ones. It names the key, since a new key may soon have the name.

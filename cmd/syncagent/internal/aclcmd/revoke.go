@@ -287,11 +287,14 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	if time.Since(after) < allVersions {
 		env.Warn("a revocation also voids older versions, which this list lacks; --since 3650d lists them too")
 	}
-	if revokes(now.All, key) {
+	switch {
+	case !revokes(now.All, key):
+		env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
+	case len(written) > 0 && countKept(now, key, written) == len(written):
+		env.Note("%d versions by %s, which is revoked already: the policy keeps all of these", len(written), key)
+	default:
 		env.Note("%d versions by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", len(written), key)
 		env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", key)
-	} else {
-		env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
 	}
 	return nil
 }

@@ -21,9 +21,8 @@ func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.Publi
 	}
 	if alias := p.All.AliasOf(key); alias != "" {
 		return slices.DeleteFunc(open, func(i acl.Invitation) bool {
-			inGroup := slices.ContainsFunc(p.All.Groups, func(g acl.Group) bool { return g.Name == i.Group && slices.Contains(g.Members, alias) })
 			shared := i.Permanent && p.Member(key)
-			return !inGroup && !shared
+			return !invitesToGroupOf(p.All, i, alias) && !shared
 		})
 	}
 	log, _ := askLog(ctx, env) // without it, all invitations are named
@@ -35,7 +34,19 @@ func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.Publi
 			open = slices.DeleteFunc(open, func(i acl.Invitation) bool { return !t.File.HasKey(i.Key) })
 		}
 	}
+	last := slices.IndexFunc(log, func(t loggedText) bool { return !t.untrusted && t.File.AliasOf(key) != "" })
+	if last < 0 {
+		return open
+	}
+	named := log[last].File
+	if then := acl.CompileFile(p.Network, named); then.Live(key) && !then.Member(key) { // a client, such as a job
+		return slices.DeleteFunc(open, func(i acl.Invitation) bool { return !invitesToGroupOf(named, i, named.AliasOf(key)) })
+	}
 	return open
+}
+
+func invitesToGroupOf(f *acl.File, i acl.Invitation, alias string) bool {
+	return slices.ContainsFunc(f.Groups, func(g acl.Group) bool { return g.Name == i.Group && slices.Contains(g.Members, alias) })
 }
 
 func openInvitations(p *cli.Policy) []acl.Invitation {
