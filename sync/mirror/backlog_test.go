@@ -135,3 +135,15 @@ func TestDelayedChangeWaitsForNoOvertime(t *testing.T) {
 		}
 	})
 }
+
+func TestFinalRefusalPromisesNoRetry(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := runSlow(t, 100*time.Second)
+		b.src.write(put("/p/page", "2"), del("/p/1.js"))
+		b.after(time.Hour, "incomplete 1.js=x key=x page=1")
+		if why := b.m.Status().LastError; !strings.Contains(why, "failed too") || strings.Contains(why, "tried again") {
+			t.Errorf("the alarm says %q", why)
+		}
+	})
+}

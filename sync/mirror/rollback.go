@@ -182,10 +182,13 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		return err
 	}
 	failure := rb.loader.lastFailure()
-	if failure != "" {
-		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", failure)
-	}
 	refusal.Retry = rb.loader.staysDown() || rb.stepper.Incomplete()
+	if failure != "" {
+		refusal.Why += "; on the files before it, the command failed too: " + failure
+		if refusal.Retry {
+			refusal.Why += "; it is tried again"
+		}
+	}
 	if byProbe && failure == "" && rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err != nil {
 		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
 	}
