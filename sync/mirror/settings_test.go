@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/conflict"
 	"syncagent/internal/progress"
 	"syncagent/sync/trigger"
 )
@@ -142,6 +144,32 @@ func TestRestoreLosesNoEdit(t *testing.T) {
 			t.Errorf("in place: %t; set aside: %q", inPlace, aside)
 		}
 		b.expect(want.files)
+	}
+}
+
+func TestRestoreKeepsTheLoserOfAConflict(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.opt.Conflicts = func(_ context.Context, r conflict.Request) ([]conflict.Conflict, error) { return r.Found, nil }
+	b.write("a", "old")
+	b.push()
+	state := StateDir(b.state)
+	must(t, state.Save(false))
+	b.write("a", "loser")
+	earlier := time.Now().Add(-time.Hour)
+	must(t, os.Chtimes(b.path("a"), earlier, earlier))
+	b.src.write(put("/p/a", "winner"))
+	b.push()
+	kept, _ := filepath.Glob(filepath.Join(b.state, "*.replaced-*", "a"))
+	if len(kept) == 0 {
+		t.Fatalf("no loser is kept: %s", show(b.everything()))
+	}
+	_, err := state.KeepEdits(true)
+	must(t, err)
+	_, err = state.Restore()
+	must(t, err)
+	if text, err := os.ReadFile(kept[0]); string(text) != "loser" {
+		t.Errorf("the loser is gone: %v", err)
 	}
 }
 

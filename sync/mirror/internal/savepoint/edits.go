@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -65,6 +66,24 @@ func (p *Point) KeepEdits(written map[string][]plan.Base, inPlace bool) (aside [
 	trial.EditsKept = true
 	slices.Sort(aside)
 	return aside, p.Record(trial)
+}
+
+// Spare keeps Restore from removing some of the directories that have come into the state directory since the savepoint.
+func (p *Point) Spare(stays func(name string) bool) error {
+	r := Root{Dir: filepath.Dir(p.dir)}
+	t, err := r.Open()
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	names, err := t.Root.Entries()
+	for _, e := range names {
+		if stays(e.Name()) {
+			_, failed := p.keep(r, t, e.Name())
+			err = errors.Join(err, failed)
+		}
+	}
+	return errors.Join(err, p.flush())
 }
 
 // isEdited reports whether a path has a file that is neither the kept one nor one that a mirror has written.

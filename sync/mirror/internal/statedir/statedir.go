@@ -125,6 +125,12 @@ func (s State) NewReplaced() string {
 	}
 }
 
+// IsReplaced reports whether an entry is a directory of replaced files, of any mirror.
+func IsReplaced(entry string) bool {
+	_, stamp, _ := strings.Cut(entry, replacedMiddle)
+	return !stampOf(stamp).IsZero()
+}
+
 // NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
 func (s State) NewestReplaced() (path string) {
 	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
