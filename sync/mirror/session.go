@@ -386,6 +386,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	}, plan.Rules{
 		Direction: s.o.Mode.direction(), PreserveMode: s.o.PreserveMode, RestoreDrift: s.o.Drift == DriftRestore, Guarded: s.guarded,
 		Owned: s.j.FileCount(), MaxDelete: s.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, BeingWritten: s.settler.beingWritten,
+		Stalled: s.stepper.Stalled(),
 	})
 	p.Unmanaged = none
 	s.settler.setMissing(missing)

@@ -91,6 +91,7 @@ type Rules struct {
 	Direction    Direction
 	RestoreDrift bool            // changes on the following side are undone
 	Guarded      bool            // a change can wait or be refused
+	Stalled      bool            // the changes of the source wait for room, which may take days
 	PreserveMode bool            // any mode that a user chose is published, not only a stricter one
 	Owned        int             // number of files with a base; Make adds the new ones
 	OwnedBefore  int             // Owned when the current series of removals began, if that was more
@@ -139,6 +140,11 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	p.holdBack(r.BeingWritten)
 	var heldDrops []Item
 	p.Delete, heldDrops = r.limitRemovals(p.Delete)
+	if r.Stalled && r.MaxDelete < 1 && p.findsAllMissing(r.Owned) { // Emptied would end when the files that wait are written
+		var last []Item
+		p.Delete, last = r.splitConfirmed(p.Delete)
+		heldDrops = append(heldDrops, last...)
+	}
 	if len(p.Delete) > 1 && len(p.Delete) == r.Owned && r.MaxDelete < 1 {
 		p.Delete, p.Emptied = r.splitConfirmed(p.Delete)
 	}
@@ -160,6 +166,12 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	})
 	p.sortRemovals(removals)
 	return p
+}
+
+// findsAllMissing reports whether a plan deletes several files, and none of the owned ones is on the disk.
+func (p *Plan) findsAllMissing(owned int) bool {
+	missing := slices.DeleteFunc(slices.Concat(p.Write, p.Forget), func(i Item) bool { return i.OnDisk.Kind != Absent })
+	return len(p.Delete) > 1 && len(p.Delete)+len(missing) == owned
 }
 
 // SetChanges replaces the lists of Changes: an item is written if it has a Desired, and removed otherwise.

@@ -32,11 +32,14 @@ func (s *Stepper) SetDelay(d Delay) {
 	s.now.Delayed = nil
 }
 
+// Stalled reports whether the next plan waits for room.
+func (s *Stepper) Stalled() bool { return s.delay == LongDelay }
+
 // DelayRemovals takes the removals out of a delayed plan that it would begin to hold. With the missing files they may not be too many,
-// nor the last ones.
+// nor the last ones. That does not concern files that were removed here, which the source still has.
 func (s *Stepper) DelayRemovals(p *plan.Plan) {
 	delay := func(i plan.Item) bool {
-		waits := s.delay != NoDelay && !i.Base.Held && !s.causes[i.Path].void()
+		waits := s.delay != NoDelay && !i.HasDesired && !i.Base.Held && !s.causes[i.Path].void()
 		if waits {
 			s.noteDelayed(i)
 		}
