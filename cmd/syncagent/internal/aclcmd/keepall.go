@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // `revoke --keep-all` keeps the versions that the revocation would void. These are not all that the key has signed. A keep line overrides
@@ -110,7 +111,7 @@ func checkKeptBefore(ctx context.Context, env *cli.Env, who string, key record.P
 	}
 	hasPath := func(w *apiv1.WrittenEntry) bool { return w.GetEntry().GetPath() != "" } // the heartbeats of an invited host have none
 	hint := fmt.Sprintf("for a week, this brings void versions back:\n  syncagent acl revoke %[1]s --since 3650d > written\n"+
-		"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", key)
+		"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", shell.Quote(key.String()))
 	if slices.ContainsFunc(written, hasPath) && kept == 0 {
 		return cli.Usagef("%s is revoked already, and its versions are void: --keep-all does not bring them back", who).WithHint("%s", hint)
 	}
@@ -132,11 +133,11 @@ func countKept(p *cli.Policy, key record.PublicKey, written []*apiv1.WrittenEntr
 
 // adviseReview tells how to find an intruder's writes among the kept ones. It names the key, since a new key may soon have the name.
 func adviseReview(env *cli.Env, key record.PublicKey, ofInvitation bool) {
-	author := key.String()
+	quotedAuthor := shell.Quote(key.String())
 	if ofInvitation {
-		author = "HOST"
+		quotedAuthor = "HOST"
 	}
 	env.Warn("an intruder may have written some of the kept values and deletes, under any date")
 	env.Hint("review them: `syncagent acl revoke %s --since 3650d` lists them, `syncagent diff PATH` shows the last change of one, "+
-		"and `syncagent restore PREFIX --at TIME` undoes changes", author)
+		"and `syncagent restore PREFIX --at TIME` undoes changes", quotedAuthor)
 }

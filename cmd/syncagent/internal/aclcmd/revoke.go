@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // maxKeepFile bounds a list of versions, in bytes: as many as a policy can keep, with long paths beside them.
@@ -294,7 +295,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 		env.Note("%d versions by %s, which is revoked already: the policy keeps all of these", len(written), key)
 	default:
 		env.Note("%d versions by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", len(written), key)
-		env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", key)
+		env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", shell.Quote(key.String()))
 	}
 	return nil
 }
