@@ -249,6 +249,7 @@ func (want unaskedResult) require(h *simHost, logFile string) {
 	loaded := strings.Fields(strings.Join(h.saw("on_change"), " "))
 	expect(!slices.Contains(loaded, want.neverLoaded), "no load of", want.neverLoaded)
 
+	h.running().updateAlarms() // in virtual time, its last tick can fall into the very instant of a retry
 	mirrors, _ := h.running().Status()
 	status, alarms := mirrors[0], ""
 	for _, a := range h.running().o.Alarms.Messages() {
