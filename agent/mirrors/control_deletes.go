@@ -24,7 +24,7 @@ const (
 // dueDeletes has the present versions of the paths that a mirror is about to delete.
 type dueDeletes map[string]record.Version
 
-// findDueDeletes returns those of the held paths of a mirror that have a value.
+// findDueDeletes returns the held paths of a mirror that have a value.
 func findDueDeletes(store *crdtstore.Store, mode string, held []string) (dueDeletes, error) {
 	due := dueDeletes{}
 	pushes := mode == string(mirror.ModePush)

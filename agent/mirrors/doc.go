@@ -60,5 +60,5 @@
 //	the host that waits    store finds what must wait, question and ask put the question, and network carries it.
 //	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
 //	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait
-//	both                   memory is what must outlast a restart. stops announces a stopped change, and stopping the end of this agent
+//	both                   memory outlasts restarts. stops announces a stopped change, and stopping announces that this agent ends
 package mirrors

@@ -80,7 +80,7 @@ func (q *Querier) findRemoval(ctx context.Context, h *hostProgress, list deleteL
 			if !d.lacksRemoval(part[i], r) || q.returnsByRollout(part[i]) {
 				continue
 			}
-			alone, err := q.askOnce(ctx, h.key, part[i]) // the first fault may be that of another path
+			alone, err := q.askOnce(ctx, h.key, part[i]) // the first fault may concern another path
 			if err != nil {
 				return err
 			}

@@ -41,7 +41,7 @@ func (q *Querier) shareDeletes(ctx context.Context, hosts []*hostProgress, place
 // confirmed has the deletes that a host is done with.
 type confirmed map[progress.PathVersion]progress.Reached
 
-// confirmDeletes returns those of some versions that a host confirms without their names.
+// confirmDeletes returns the versions that a host confirms without their names.
 func (q *Querier) confirmDeletes(ctx context.Context, h *hostProgress, placed []progress.PathVersion, want progress.Stage) confirmed {
 	if len(placed) <= fewDeletes || len(h.deletes) == 0 {
 		return nil
