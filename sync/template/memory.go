@@ -196,8 +196,8 @@ func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.V
 	if err != nil {
 		return fmt.Errorf("ask for what is gone: %w", err)
 	}
-	for path, absence := range absences {
-		switch absence {
+	for _, path := range slices.Sorted(maps.Keys(absences)) { // so that each retry says the same
+		switch absences[path] {
 		case mirror.Withdrawn:
 			return fmt.Errorf("%s: the policy no longer lets this host read it, and nobody deleted it: %w", path, errHeld)
 		case mirror.Late:

@@ -302,6 +302,24 @@ func TestSourceHoldsWhatNobodyDeleted(t *testing.T) {
 	}
 }
 
+// Another message at each retry would look like news in the log and in the alarm.
+func TestHeldSourceAlwaysNamesTheSameValue(t *testing.T) {
+	file := source(t, `{{ range ls "list" }} {{ .Key }}{{ end }}`)
+	bubble.Test(t, func(t *testing.T) {
+		w := watch(t, Options{From: file})
+		versions := map[string]record.Version{}
+		for _, path := range []string{"/list/z", "/list/x", "/list/y"} {
+			w.store.absences[path] = mirror.Withdrawn
+			versions[path] = record.Version{HLC: 1}
+		}
+		for range 50 {
+			if err := w.checkAbsences(t.Context(), versions); err == nil || !strings.HasPrefix(err.Error(), "/list/x: ") {
+				t.Fatalf("got %v, want the first path", err)
+			}
+		}
+	})
+}
+
 // What was lost while the agent was down holds the file as well.
 func TestSourceRemembersOverRestarts(t *testing.T) {
 	o := Options{From: source(t, `{{ range ls "list" }} {{ .Key }}{{ end }}`), Memory: filepath.Join(t.TempDir(), "used")}
