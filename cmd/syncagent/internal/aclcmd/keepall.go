@@ -94,29 +94,63 @@ func cannotKeepAll(err error) error {
 	return err
 }
 
-// checkKeptBefore ends a --keep-all for a key that was revoked already. It keeps nothing more, or a repeated command would accept what an
-// intruder has written since. So it fails if the earlier command has voided the values instead of keeping them.
-func checkKeptBefore(ctx context.Context, env *cli.Env, who string, key record.PublicKey) error {
+// revokedWith returns the hosts that were revoked together with an invitation. It returns none for any other key, and once the log no
+// longer reaches back to the revocation.
+func revokedWith(ctx context.Context, env *cli.Env, key record.PublicKey) (hosts []record.PublicKey, err error) {
+	log, err := askLog(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	var revocation *acl.File
+	for _, t := range log {
+		_, invites := t.File.Invitation(key)
+		switch {
+		case t.untrusted:
+		case revokes(t.File, key):
+			revocation = t.File
+		case invites && revocation != nil:
+			for _, r := range t.File.Lacks(revocation).Revoked {
+				if r.Key != key {
+					hosts = append(hosts, r.Key)
+				}
+			}
+			return hosts, nil
+		}
+	}
+	return nil, nil
+}
+
+// checkKeptBefore ends a --keep-all for keys that were revoked already. It keeps nothing more, or a repeated command would accept what an
+// intruder has written since. So it fails if the earlier command has voided the values of a key instead of keeping them.
+func checkKeptBefore(ctx context.Context, env *cli.Env, who string, authors []record.PublicKey) error {
 	now, err := env.Policy(ctx)
 	if err != nil {
 		return err
 	}
-	written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String()})
-	if err != nil {
-		return err
-	}
-	kept := countKept(now, key, written)
-	if kept == len(written) {
-		return nil
-	}
 	hasPath := func(w *apiv1.WrittenEntry) bool { return w.GetEntry().GetPath() != "" } // the heartbeats of an invited host have none
-	hint := fmt.Sprintf("for a week, this brings void versions back:\n  syncagent acl revoke %[1]s --since 3650d > written\n"+
-		"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", shell.Quote(key.String()))
-	if slices.ContainsFunc(written, hasPath) && kept == 0 {
-		return cli.Usagef("%s is revoked already, and its versions are void: --keep-all does not bring them back", who).WithHint("%s", hint)
+	hint := ""
+	for _, key := range authors {
+		written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String()})
+		if err != nil {
+			return err
+		}
+		kept := countKept(now, key, written)
+		if kept == len(written) {
+			continue
+		}
+		hint = fmt.Sprintf("for a week, this brings void versions back:\n  syncagent acl revoke %[1]s --since 3650d > written\n"+
+			"  # leave the lines of the good ones\n  syncagent acl revoke %[1]s --keep written", shell.Quote(key.String()))
+		if len(authors) > 1 {
+			hint += "\ndo that for each host of the invitation: their keys are among the `revoke` lines of `syncagent acl show`"
+		}
+		if slices.ContainsFunc(written, hasPath) && kept == 0 {
+			return cli.Usagef("%s is revoked already, and its versions are void: --keep-all does not bring them back", who).WithHint("%s", hint)
+		}
 	}
-	env.Warn("%s was revoked already, so --keep-all keeps no further versions", who)
-	env.Hint("%s", hint)
+	if hint != "" {
+		env.Warn("%s was revoked already, so --keep-all keeps no further versions", who)
+		env.Hint("%s", hint)
+	}
 	return nil
 }
 

@@ -168,7 +168,15 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
 	}
 	if o.keepAll && target.already {
-		if err := checkKeptBefore(ctx, env, who, target.key); err != nil {
+		authors, err := revokedWith(ctx, env, target.key)
+		if err != nil {
+			return err
+		}
+		target.invitation = len(authors) > 0
+		if !target.invitation {
+			authors = append(authors, target.key)
+		}
+		if err := checkKeptBefore(ctx, env, who, authors); err != nil {
 			return err
 		}
 	}
