@@ -290,3 +290,24 @@ func TestDirectoryEmptiedWithoutRoomDeletesNothing(t *testing.T) {
 		b.expectSource(map[string]string{"2.js": "x", "page": "2"})
 	})
 }
+
+func TestDirectoryEmptiedWithoutRoomKeepsTheOnlyUnchangedValue(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := &deployBench{bench: pushBench(t, ModeBoth), stop: func() {}}
+		b.source = &receivingSource{fakeSource: b.src}
+		b.opt.NoWatch = true
+		b.src.write(put("/p/page", "1"), put("/p/1.js", "x"), put("/p/a", "x"))
+		b.restart()
+		b.deploy(Incoming{NoRoom: true})
+		b.after(time.Minute, "held 1.js=x a=x page=1")
+		for name := range b.seen() {
+			must(t, os.Remove(b.path(name)))
+		}
+		b.after(10*time.Minute, "held")
+		b.source.expect()
+		b.src.write(put("/p/2.js", "x"))
+		b.after(time.Minute, "held 2.js=x page=2")
+		b.expectSource(map[string]string{"2.js": "x", "page": "2", "a": "x"})
+	})
+}

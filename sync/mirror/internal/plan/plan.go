@@ -168,10 +168,10 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	return p
 }
 
-// findsAllMissing reports whether a plan deletes several files, and none of the owned ones is on the disk.
+// findsAllMissing reports whether a plan deletes something, and none of several owned files is on the disk.
 func (p *Plan) findsAllMissing(owned int) bool {
 	missing := slices.DeleteFunc(slices.Concat(p.Write, p.Forget), func(i Item) bool { return i.OnDisk.Kind != Absent })
-	return len(p.Delete) > 1 && len(p.Delete)+len(missing) == owned
+	return len(p.Delete) > 0 && owned > 1 && len(p.Delete)+len(missing) == owned
 }
 
 // SetChanges replaces the lists of Changes: an item is written if it has a Desired, and removed otherwise.
