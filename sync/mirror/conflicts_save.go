@@ -141,13 +141,13 @@ func (r *rescuer) keep(c *conflict.Conflict, content io.Reader) {
 	}
 }
 
-// openKept opens a directory of replaced files in which a path is free.
+// openKept opens a directory of losers in which a path is free.
 func (r *rescuer) openKept(rel string) error {
 	if r.kept != nil && !r.paths[rel] && !r.paths.HasAncestorOf(rel) {
 		return nil
 	}
 	r.closeKept()
-	name := r.state.NewReplaced()
+	name := r.state.NewLosers()
 	root, err := r.state.Make(name)
 	if err != nil {
 		return err

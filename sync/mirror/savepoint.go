@@ -75,7 +75,7 @@ func (d StateDir) KeepEdits(inPlace bool) (aside []string, err error) {
 		return nil, err
 	}
 	err = d.with(func(p *savepoint.Point) error {
-		if err := p.Spare(statedir.IsReplaced); err != nil { // edits that have lost a conflict are there
+		if err := p.Spare(statedir.HasLosers); err != nil { // they may have no other copy
 			return err
 		}
 		aside, err = p.KeepEdits(written, inPlace)

@@ -147,6 +147,25 @@ func TestRestoreLosesNoEdit(t *testing.T) {
 	}
 }
 
+// A trial may fail every minute, so it must leave nothing behind.
+func TestRestoreLeavesNoCopyOfAFileThatItBringsBack(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.write("a", "of a package")
+	b.src.write(put("/p/a", "new"))
+	b.tryOut(false)
+	b.expect(map[string]string{"a": "new"})
+	state := StateDir(b.state)
+	_, err := state.KeepEdits(true)
+	must(t, err)
+	_, err = state.Restore()
+	must(t, err)
+	b.expect(map[string]string{"a": "of a package"})
+	if left, _ := filepath.Glob(filepath.Join(b.state, "*.replaced-*")); len(left) > 0 {
+		t.Errorf("left behind: %s", left)
+	}
+}
+
 func TestRestoreKeepsTheLoserOfAConflict(t *testing.T) {
 	t.Parallel()
 	b := pushBench(t, ModeBoth)

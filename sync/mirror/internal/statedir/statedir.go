@@ -5,6 +5,7 @@
 //	NAME.unprobed            the probe has yet to succeed after a forced step
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
+//	NAME.lost.replaced-TIME  the same for edits that have lost a conflict
 //	NAME.syncagent-data-ID   an old generation
 //	NAME.syncagent-prev      the files before a change that may be rolled back
 //	NAME.FLAG                see State.SetFlag
@@ -35,6 +36,7 @@ const (
 
 	journalEnd     = ".journal"
 	replacedMiddle = ".replaced-"
+	losersMiddle   = ".lost" + replacedMiddle // so they expire like replaced files, also under an earlier release
 	replacedStamp  = "20060102T150405Z"
 )
 
@@ -115,29 +117,39 @@ func (s State) allPass(dir string, bits fs.FileMode) bool {
 	return true
 }
 
-// NewReplaced returns a name for a new directory of replaced files. If the present second is taken, it has the next free one.
-func (s State) NewReplaced() string {
+// NewReplaced returns a name for a new directory of replaced files.
+func (s State) NewReplaced() string { return s.newStamped(replacedMiddle) }
+
+// NewLosers returns a name for a new directory of edits that have lost a conflict.
+func (s State) NewLosers() string { return s.newStamped(losersMiddle) }
+
+// newStamped returns a name that ends in the time. If the present second is taken, it has the next free one.
+func (s State) newStamped(middle string) string {
 	for at := time.Now(); ; at = at.Add(time.Second) {
-		name := s.Name(replacedMiddle) + at.UTC().Format(replacedStamp)
+		name := s.Name(middle) + at.UTC().Format(replacedStamp)
 		if _, err := s.disk.Lstat(s.Path(name)); err != nil {
 			return name
 		}
 	}
 }
 
-// IsReplaced reports whether an entry is a directory of replaced files, of any mirror.
-func IsReplaced(entry string) bool {
-	_, stamp, _ := strings.Cut(entry, replacedMiddle)
+// HasLosers reports whether an entry is a directory of edits that have lost a conflict, of any mirror.
+func HasLosers(entry string) bool {
+	_, stamp, _ := strings.Cut(entry, losersMiddle)
 	return !stampOf(stamp).IsZero()
 }
 
-// NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
+// NewestReplaced returns the path of the newest directory of replaced files or losers; "" if there is none, or that cannot be found out.
 func (s State) NewestReplaced() (path string) {
 	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
 		entries, err := dir.Entries()
-		for _, e := range entries {
-			if stamp, ok := strings.CutPrefix(e.Name(), s.Name(replacedMiddle)); ok && !stampOf(stamp).IsZero() {
-				path = max(path, s.Path(e.Name()))
+		var newest time.Time
+		for _, middle := range []string{replacedMiddle, losersMiddle} {
+			for _, e := range entries {
+				if stamp, ok := strings.CutPrefix(e.Name(), s.Name(middle)); ok && stampOf(stamp).After(newest) {
+					newest = stampOf(stamp)
+					path = s.Path(e.Name())
+				}
 			}
 		}
 		return err
