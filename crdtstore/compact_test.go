@@ -493,3 +493,25 @@ func TestCompactionCounts(t *testing.T) {
 		t.Errorf("%+v after a compaction", p)
 	}
 }
+
+// After an error the turn may still be running, so its counts must not be read.
+func TestCancelledSweepTakesNothingFromItsLastTurn(t *testing.T) {
+	t.Parallel()
+	_, nodes := overwritten(t, "a")
+	a := nodes[0]
+	do := func(turn func(*apply.Turn) error) error { return a.loop.RunTask(t.Context(), turn) }
+	if err := a.compactor.Renew(t.Context(), do); err != nil {
+		t.Fatal(err)
+	}
+	turns := 0
+	freed, err := a.compactor.Sweep(func(turn func(*apply.Turn) error) error {
+		turns++
+		if err := do(turn); err != nil || turns == 1 { // the first one drops nothing
+			return err
+		}
+		return context.Canceled
+	})
+	if freed != 0 || !errors.Is(err, context.Canceled) {
+		t.Errorf("%d bytes freed, error %v", freed, err)
+	}
+}

@@ -95,19 +95,27 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (
 	flush := func() error {
 		blocks := piece
 		piece, rows = nil, 0
-		return do(func(t *apply.Turn) error {
+		var size int64
+		var stays bool
+		err := do(func(t *apply.Turn) error {
 			for _, b := range blocks {
 				dropped, err := t.DropBlock(b, w.flagged, caughtUp)
 				if err != nil {
 					return err
 				}
 				if dropped {
-					freed += int64(len(b.Raw))
+					size += int64(len(b.Raw))
 				}
-				left = left || !dropped
+				stays = stays || !dropped
 			}
 			return nil
 		})
+		if err != nil { // the turn may still be running
+			return err
+		}
+		freed += size
+		left = left || stays
+		return nil
 	}
 	err = eachBlock(v, w.spans, func(b *record.Block) error {
 		c.count()
