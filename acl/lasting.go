@@ -167,7 +167,8 @@ func (r Retirement) lines() []string {
 	return append(slices.Clone(r.adopt), fmt.Sprintf("retired  %s %s", r.Key, r.Until.Format(time.RFC3339)))
 }
 
-// Inherit returns the unsigned text with the lasting lines of another one, and which of them it lacked.
+// Inherit returns the unsigned text with the lasting lines of another one, and which of them it lacked. Replaced keys bring the rules
+// that Replace gave them.
 func Inherit(text []byte, from *File) (_ []byte, lacked Lasting, err error) {
 	text, err = edit(text, "take over revocations, retirements and kept versions", func(f *File, d *document) error {
 		lacked = f.Lacks(from)
@@ -187,6 +188,10 @@ func Inherit(text []byte, from *File) (_ []byte, lacked Lasting, err error) {
 		}
 		return d.keep(f, len(d.lines), lacked.Keeps)
 	})
+	if err != nil {
+		return nil, lacked, err
+	}
+	text, err = inheritPast(text, from)
 	return text, lacked, err
 }
 

@@ -51,6 +51,7 @@ func Revoke(text []byte, key record.PublicKey, keeps []Keep) ([]byte, error) {
 func (d *document) revoke(f *File, key record.PublicKey) int {
 	alias := f.AliasOf(key)
 	line := "revoke   " + key.String() + formerNameComment(alias)
+	d.removePast(f, key)
 	at := d.replaceIdentity(key, line)
 	d.remove("former", key.String())
 	d.remove("retired", key.String())
@@ -128,8 +129,8 @@ func (f *File) retired(key record.PublicKey) bool {
 }
 
 // Replace returns the unsigned text with the name of an identity given to another key, as for a host that was installed anew.
-// The old key is retired and gets another name in the same groups, so that what it wrote by their rights stays. What it wrote
-// by rules for its own name has to be kept by keep lines. If the text has the new key as an invited host, that keeps its groups and rules.
+// The old key is retired and gets another name, with the same groups and with the write rules that depended on its name. So what
+// it wrote until then stays. If the text has the new key as an invited host, that keeps its groups and rules.
 func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 	return edit(text, "replace "+id.Alias, func(f *File, d *document) error {
 		at := slices.IndexFunc(f.Identities, func(o Identity) bool { return o.Alias == id.Alias })
@@ -146,12 +147,17 @@ func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 		if _, invited := heir.PlainName(); invited && !f.retired(id.Key) {
 			d.merge(f, heir.Alias, id.Alias)
 		}
+		d.remove("former", id.Key.String()) // as after a revert of this replacement
 		former := Identity{Alias: f.freeAlias(id.Alias), Key: old}
 		d.insert(d.replaceIdentity(old, former.String()), id.String())
 		for _, g := range f.Groups {
 			if slices.Contains(g.Members, id.Alias) && !f.lists(g.Name, former.Alias) {
 				d.addMember(g.Name, former.Alias)
 			}
+		}
+		d.removePast(f, old)
+		for _, prefix := range f.writesByName(id.Alias) {
+			d.addPast(former.Alias, prefix)
 		}
 		return nil
 	})
@@ -174,12 +180,13 @@ func (d *document) merge(f *File, from, into string) {
 	}
 }
 
-// freeAlias returns a name for the key that has had alias.
+// freeAlias returns a name for the key that has had alias. No line has it yet: a forgotten rule could make void writes count.
 func (f *File) freeAlias(alias string) string {
+	taken := f.NameSet()
 	for n := 1; ; n++ {
 		end := fmt.Sprintf("-old%d", n)
 		free := alias[:min(len(alias), MaxAlias-len(end))] + end
-		if !slices.ContainsFunc(f.Identities, func(id Identity) bool { return id.Alias == free }) {
+		if !taken[free] {
 			return free
 		}
 	}

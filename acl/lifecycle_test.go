@@ -145,14 +145,13 @@ func TestRetire(t *testing.T) {
 	}
 }
 
-// TestReplace: a host that was installed anew gets its name, its groups and its rules. What its old key wrote by the rights of
-// a group stays.
+// TestReplace: a host that was installed anew gets its name, its groups and its rules. What its old key wrote stays.
 func TestReplace(t *testing.T) {
 	until := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 	replace := func(b []byte) ([]byte, error) { return Replace(b, Identity{Alias: "web2", Key: key("new")}, until) }
 	got := edited(t, replace, "identity web1 $web1\nidentity web2 $web2 # rack 4\ngroup @hosts web1 web2 # all\n@hosts peer\n@hosts /x rw\nweb2 /y rw\n")
 	if want := fill("identity web1 $web1\nidentity web2 $new\nidentity web2-old1 $web2\nretired  $web2 2026-11-01T00:00:00Z\n" +
-		"group @hosts web1 web2 web2-old1 # all\n@hosts peer\n@hosts /x rw\nweb2 /y rw\n"); fill(got) != want {
+		"group @hosts web1 web2 web2-old1 # all\n@hosts peer\n@hosts /x rw\nweb2 /y rw\nweb2-old1 /y write  " + pastMark + "\n"); fill(got) != want {
 		t.Fatalf("got\n%s", got)
 	}
 	p := CompileFile(testNetwork, mustParse(t, got))

@@ -26,6 +26,7 @@ func ParseWithGuests(text []byte, guests string) (*File, error) {
 		keys:    map[record.PublicKey]int{},
 		retired: map[record.PublicKey]int{},
 		once:    map[string]int{},
+		marked:  map[string][]Rule{},
 	}
 	if len(body) > MaxText {
 		p.num = 1
@@ -39,6 +40,7 @@ func ParseWithGuests(text []byte, guests string) (*File, error) {
 		p.line()
 	}
 	p.check()
+	p.resolvePast()
 	if p.lineage.belongsTo(p.file.Serial) {
 		lineage := p.lineage
 		p.file.lineage = &lineage
@@ -67,6 +69,8 @@ type parser struct {
 	retired map[record.PublicKey]int
 	once    map[string]int // words that may stand on one line only
 	keeps   int
+
+	marked map[string][]Rule // the rules with pastMark, by subject
 }
 
 func (p *parser) fail(at int, hint, format string, args ...any) {

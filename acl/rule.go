@@ -21,7 +21,11 @@ func (p *parser) rule() {
 		p.fail(subject.at, "give the client an identity key for more", "a name in a certificate can be allowed to read a path, nothing else")
 		return
 	}
-	p.file.Rules = append(p.file.Rules, Rule{subject.text, path, op, p.num})
+	r := Rule{subject.text, path, op, p.num}
+	p.file.Rules = append(p.file.Rules, r)
+	if op == Write && marksPast(p.raw) {
+		p.marked[r.Subject] = append(p.marked[r.Subject], r)
+	}
 }
 
 // subject checks the form of who a rule or test is about. A name that is no alias is nobody known, which is for
