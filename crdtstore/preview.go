@@ -87,30 +87,6 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 	return live, err
 }
 
-// Voided calls fn for every version that is due and allowed now, and that next would not allow. That includes deletes, and versions that
-// this agent does not hold. A version is superseded if it neither wins its path nor is shown here. Voided reads all slots. It ends with
-// ctx, or with an error of fn.
-func (n *Snapshot) Voided(ctx context.Context, next *acl.Policy, fn func(v record.Version, superseded bool) error) error {
-	var failed error
-	rules := n.viewRules(&failed)
-	voided := func(s *view.Slot) bool {
-		return s.State != view.Void && rules.Due(s.Version) && rules.Allowed(s) && !next.Allowed(s.Author, s.Tags, s.Version)
-	}
-	return n.eachPath(ctx, func(slots []*view.Slot) error {
-		if !slices.ContainsFunc(slots, voided) {
-			return nil
-		}
-		winner := winnerOf(slots, rules)
-		shown := view.Resolve(slots, rules).Shown
-		for _, s := range slots {
-			if failed == nil && voided(s) {
-				failed = fn(s.Version, s != winner && s != shown)
-			}
-		}
-		return failed
-	})
-}
-
 // mayBeValue reports whether a slot is a value that has not expired, or this agent cannot tell.
 func (n *Snapshot) mayBeValue(s *view.Slot) bool {
 	return !s.Has() || s.Load(n.read) != nil || s.Visible(n.now)

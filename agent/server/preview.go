@@ -166,7 +166,7 @@ func (v *preview) sendRights() error {
 
 // voidedLister is a part of crdtstore.Snapshot that kv.Snapshot, which is released, cannot gain.
 type voidedLister interface {
-	Voided(ctx context.Context, next *acl.Policy, fn func(v record.Version, superseded bool) error) error
+	VoidedVersions(ctx context.Context, next *acl.Policy, fn func(crdtstore.VoidedVersion) error) error
 }
 
 var _ voidedLister = (*crdtstore.Snapshot)(nil)
@@ -176,8 +176,12 @@ func (v *preview) sendVoided(ctx context.Context) error {
 	if !ok {
 		return kv.BadRequest("voided: the store of this agent cannot list these versions")
 	}
-	return snap.Voided(ctx, v.next, func(version record.Version, superseded bool) error {
-		v.out.message.Voided = append(v.out.message.Voided, &apiv1.VoidedVersion{Version: version.String(), Superseded: superseded})
+	return snap.VoidedVersions(ctx, v.next, func(one crdtstore.VoidedVersion) error {
+		voided := &apiv1.VoidedVersion{Version: one.Version.String(), Superseded: one.Superseded, WriteCounts: one.WriteCounts, Renewed: one.Renewed}
+		if !one.HiddenBy.IsZero() {
+			voided.HiddenBy = one.HiddenBy.String()
+		}
+		v.out.message.Voided = append(v.out.message.Voided, voided)
 		return v.out.added(0)
 	})
 }

@@ -6859,7 +6859,13 @@ type VoidedVersion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// A later version wins its path, and this agent does not show this one.
-	Superseded    bool `protobuf:"varint,2,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	Superseded bool `protobuf:"varint,2,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	// All versions of its write count now, so one keep line may name the whole write.
+	WriteCounts bool `protobuf:"varint,3,opt,name=write_counts,json=writeCounts,proto3" json:"write_counts,omitempty"`
+	// The later version that wins its path, if that would become void too. Keep this one only together with it.
+	HiddenBy string `protobuf:"bytes,4,opt,name=hidden_by,json=hiddenBy,proto3" json:"hidden_by,omitempty"`
+	// A value with a TTL has superseded it, and it has a TTL too or is no longer held.
+	Renewed       bool `protobuf:"varint,5,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6904,6 +6910,27 @@ func (x *VoidedVersion) GetVersion() string {
 func (x *VoidedVersion) GetSuperseded() bool {
 	if x != nil {
 		return x.Superseded
+	}
+	return false
+}
+
+func (x *VoidedVersion) GetWriteCounts() bool {
+	if x != nil {
+		return x.WriteCounts
+	}
+	return false
+}
+
+func (x *VoidedVersion) GetHiddenBy() string {
+	if x != nil {
+		return x.HiddenBy
+	}
+	return ""
+}
+
+func (x *VoidedVersion) GetRenewed() bool {
+	if x != nil {
+		return x.Renewed
 	}
 	return false
 }
@@ -11574,12 +11601,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bexpelled\x18\b \x03(\tR\bexpelled\x12+\n" +
 	"\x11returning_readers\x18\t \x03(\tR\x10returningReaders\x123\n" +
 	"\x06voided\x18\n" +
-	" \x03(\v2\x1b.syncagent.v1.VoidedVersionR\x06voided\"I\n" +
+	" \x03(\v2\x1b.syncagent.v1.VoidedVersionR\x06voided\"\xa3\x01\n" +
 	"\rVoidedVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\x02 \x01(\bR\n" +
-	"superseded\"{\n" +
+	"superseded\x12!\n" +
+	"\fwrite_counts\x18\x03 \x01(\bR\vwriteCounts\x12\x1b\n" +
+	"\thidden_by\x18\x04 \x01(\tR\bhiddenBy\x12\x18\n" +
+	"\arenewed\x18\x05 \x01(\bR\arenewed\"{\n" +
 	"\vRightChange\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
