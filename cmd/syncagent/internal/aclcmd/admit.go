@@ -22,8 +22,8 @@ const (
 
 type admitOptions struct {
 	adminKey          string
-	group             string
-	groupGiven        bool // else group is the default
+	groups            []string
+	groupGiven        bool // else groups has only the default
 	all, replace, yes bool
 	drop              bool
 }
@@ -46,8 +46,8 @@ PEERID). Lines can also come from a FILE or standard input (-).
 name already has rights: admit these by name. If it admits no host, the exit code is 3 if none
 was waiting, and 8 if all were left out.
 
-A reinstalled host has a new key. --replace gives it the old name, groups and rights. The old key
-loses them, and what it wrote stays. If anyone else may have the old key, run
+--replace gives the new key of a job or a reinstalled host the old name, groups and rights. The old
+key is retired, and what it wrote stays, with its history. If anyone else may have the old key, run
 ` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If only the old host
 has some values, the command fails without --drop.
 
@@ -76,7 +76,8 @@ member keeps its other groups. An invited host can be named without the end of i
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost with the replaced host, or replaced by versions that were void")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.Flags().StringVar(&o.group, "group", DefaultGroup, "`@NAME` of the group to add the host to")
+	cmd.Flags().StringArrayVar(&o.groups, "group", []string{DefaultGroup}, "`@NAME` of a group to add the host to; can be repeated")
+	cmd.Flags().Lookup("group").DefValue = DefaultGroup // without the brackets of a list
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	cmd.MarkFlagsMutuallyExclusive("all", "replace")
 	return cmd
@@ -104,7 +105,8 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
 		now := p.now.All
-		if !o.replace && !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.HasKey(id.Key) }) {
+		known := slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.HasKey(id.Key) })
+		if !o.replace && !known {
 			return nil
 		}
 		disconnected, replacesRunning := disconnectedKeys(ctx, env), false
@@ -119,7 +121,7 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 				gone = append(gone, old.String())
 			}
 		}
-		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, wiped: !replacesRunning, gone: gone})(ctx, p)
+		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, byRules: !known, wiped: !replacesRunning, gone: gone})(ctx, p)
 	}
 }
 

@@ -10,20 +10,9 @@ import (
 
 // admitText adds hosts to the text in force. It returns nil if the text has them already.
 func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptions) (text []byte, err error) {
-	group := o.group
-	if !o.groupGiven && !now.File.HasGroup(group) {
-		env.Note("the policy has no group %s, so the host gets only the rights of *; choose a group with --group", group)
-		group = ""
-	}
-	text = now.Text
-	// A new host in a group without rules could not even replicate, so for it an unknown group stays an error.
-	onlyMembers := !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return !now.Member(id.Key) })
-	if o.groupGiven && group != "" && onlyMembers && !now.File.HasGroup(group) {
-		text, err = acl.AddGroup(text, group)
-		if err != nil {
-			return nil, cli.Usagef("--group: %v", err)
-		}
-		env.Note("%s is a new group; `syncagent acl apply` gives it rules", group)
+	text, groups, err := admitGroups(env, now, hosts, o)
+	if err != nil {
+		return nil, err
 	}
 	var plain []acl.Identity // admitted in one edit, since each edit parses the whole text
 	for _, id := range hosts {
@@ -34,36 +23,75 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 			plain = append(plain, id)
 			continue
 		}
-		text, err = admitPlain(text, plain, group) // the hosts keep the order of the list
+		text, err = admitPlain(text, plain, groups) // the hosts keep the order of the list
 		if err != nil {
 			return nil, err
 		}
 		plain = nil
-		text, err = admitOne(now, text, id, group, o)
+		text, err = admitOne(now, text, id, groups, o)
 		if err != nil {
 			return nil, err
 		}
 	}
-	text, err = admitPlain(text, plain, group)
+	text, err = admitPlain(text, plain, groups)
 	if err != nil {
 		return nil, err
 	}
 	return unlessInForce(now, text), nil
 }
 
+// admitGroups returns the groups that the hosts get, and the text in force with those that are new. The list is never empty: "" is no group.
+func admitGroups(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptions) (text []byte, groups []string, err error) {
+	text = now.Text
+	groups = slices.Compact(slices.Sorted(slices.Values(o.groups)))
+	if !o.groupGiven && !now.File.HasGroup(DefaultGroup) {
+		env.Note("the policy has no group %s, so the host gets only the rights of *; choose a group with --group", DefaultGroup)
+		groups = nil
+	}
+	if len(groups) == 0 {
+		return text, []string{""}, nil
+	}
+	// A new host in a group without rules could not even replicate, so for it an unknown group stays an error.
+	if slices.ContainsFunc(hosts, func(id acl.Identity) bool { return !now.Member(id.Key) }) {
+		return text, groups, nil
+	}
+	for _, group := range groups {
+		if group == "" || now.File.HasGroup(group) {
+			continue
+		}
+		text, err = acl.AddGroup(text, group)
+		if err != nil {
+			return nil, nil, cli.Usagef("--group: %v", err)
+		}
+		env.Note("%s is a new group; `syncagent acl apply` gives it rules", group)
+	}
+	return text, groups, nil
+}
+
+// addToGroups is acl.AdmitAll for several groups.
+func addToGroups(text []byte, hosts []acl.Identity, groups []string) (_ []byte, err error) {
+	for _, group := range groups {
+		text, err = acl.AdmitAll(text, hosts, group)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return text, nil
+}
+
 // admitPlain admits hosts that replace nobody and came by no invitation.
-func admitPlain(text []byte, hosts []acl.Identity, group string) ([]byte, error) {
+func admitPlain(text []byte, hosts []acl.Identity, groups []string) ([]byte, error) {
 	if len(hosts) == 0 {
 		return text, nil
 	}
-	text, err := acl.AdmitAll(text, hosts, group)
+	text, err := addToGroups(text, hosts, groups)
 	if err != nil {
 		return nil, cli.Usagef("%v", err).WithHint("%s", identitiesHint)
 	}
 	return text, nil
 }
 
-func admitOne(p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
+func admitOne(p *cli.Policy, text []byte, id acl.Identity, groups []string, o admitOptions) (_ []byte, err error) {
 	old, taken := p.All.KeyOf(id.Alias)
 	taken = taken && old != id.Key
 	hint := identitiesHint
@@ -87,7 +115,7 @@ func admitOne(p *cli.Policy, text []byte, id acl.Identity, group string, o admit
 	case taken:
 		hint = fmt.Sprintf("if %s was installed anew, add --replace: it gets its name back, and what it wrote stays", id.Alias)
 	}
-	text, err = acl.Admit(text, id.String(), group)
+	text, err = addToGroups(text, []acl.Identity{id}, groups)
 	if err != nil {
 		return nil, cli.Usagef("%v", err).WithHint("%s", hint)
 	}

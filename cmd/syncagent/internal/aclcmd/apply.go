@@ -38,6 +38,9 @@ fails if live values or deletes would be lost because their authors may no longe
 host, if a void version would replace a value or a delete, or if a retired key could read again.
 --keep can keep only what this host has seen, so it names the members that may have more.
 
+The command also keeps the history of authors that lose a right, so that their deploys can still be
+undone. It adds up to 500 keep lines for that, and none with --drop or a new revoke line.
+
 If the policy was changed in two places at once, a file with the changes of both ends the alarm.
 --merge ends it although the file lacks some of them.
 
@@ -73,6 +76,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		}
 		for _, w := range newWarnings(p.file(), p.origin, next) {
 			env.Warn("%s: %s", args[0], w) // not through p.warnings, which would ask a question
+		}
+		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
+			p.warnings = append(p.warnings, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
 		}
 		return completed, nil
 	})

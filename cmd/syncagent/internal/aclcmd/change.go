@@ -38,6 +38,7 @@ type change struct {
 	text     []byte    // unsigned, without a parent
 	next     *acl.File // the same, parsed
 	warnings []string  // to show before it is signed
+	signed   []byte    // once it is in force
 }
 
 // mergeMode says which forks a change ends.

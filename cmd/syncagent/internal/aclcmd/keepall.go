@@ -17,72 +17,25 @@ import (
 // every rule, so it would make a write count that the key had no right to make, or that an intruder has dated for next week.
 // Superseded versions are kept too, because hosts run them behind a stopped change.
 
-// spareText is the room, in bytes, that keep lines leave in a policy for later changes.
-const spareText = 16 << 10
-
-// voidedVersions are the versions that a text would void.
-type voidedVersions struct {
-	current, superseded newestVersions
-}
-
-func (v *voidedVersions) add(one *apiv1.VoidedVersion) error {
-	version, _, err := record.ParseVersion(one.GetVersion())
-	switch {
-	case err != nil:
-		return err
-	case one.GetSuperseded():
-		v.superseded.add(version)
-	default:
-		v.current.add(version)
-	}
-	return nil
-}
-
-// newestVersions counts versions, and remembers at least as many of the newest as a policy can keep.
-type newestVersions struct {
-	count int
-	list  []acl.Keep
-}
-
-func (n *newestVersions) add(v record.Version) {
-	n.count++
-	n.list = append(n.list, acl.Keep{Version: v})
-	if len(n.list) == 2*acl.MaxKeeps {
-		n.list = n.newest(acl.MaxKeeps)
-	}
-}
-
-func (n *newestVersions) newest(limit int) []acl.Keep {
-	slices.SortFunc(n.list, func(a, b acl.Keep) int { return b.Version.Compare(a.Version) })
-	return n.list[:min(len(n.list), limit)]
-}
-
-// roomForKeeps returns how many more keep lines the text can take.
-func (p *change) roomForKeeps() int {
-	line := len("keep     \r\n") + len(acl.Keep{}.String())
-	return max(0, min(acl.MaxKeeps-len(p.next.Keeps), (acl.MaxText-spareText-len(p.text))/line))
-}
-
-// keepVoided adds keep lines for the versions that would become void. If they do not fit, it leaves out the oldest superseded ones.
+// keepVoided adds keep lines for the versions that would become void. Superseded ones get at most half of the room that the current ones
+// leave, so that the next key can be revoked too.
 func keepVoided(env *cli.Env, p *change, e *effect) ([]byte, error) {
-	current, superseded := &e.voided.current, &e.voided.superseded
-	room := p.roomForKeeps()
-	if current.count > room {
-		return nil, api.Errorf(api.CodeTooLarge, "nothing is revoked: %s would have to be kept, and the policy has room for %d",
-			api.Counted(current.count, "current version"), room).
-			WithHint("choose one of these ways:\n" +
-				"  keep whole writes, at one line each: list the versions with --since 3650d, review them, pass the list through\n" +
-				"    `cut -d- -f1,2`, and give it to --keep\n" +
-				"  first write the values again with a trusted key, by `put` or `batch`; `import` skips unchanged values\n" +
-				"  revoke without --keep-all, which changes files on all hosts at once")
+	current, older := splitLines(e.voided.newestFirst(), func(l *keepLine) bool { return l.current > 0 })
+	room := roomIn(p.text, p.next)
+	free := room.free - len(current)
+	if free < 0 {
+		return nil, room.refuse("nothing is revoked", len(current),
+			wayRewrite+";\n    until then, `syncagent acl retire NAME` takes the key's rights and needs no room",
+			"revoke without --keep-all, which changes files on all hosts at once")
 	}
-	older := superseded.newest(room - current.count)
-	if left := superseded.count - len(older); left > 0 {
-		env.Warn("the policy has room for %s, so this leaves out the oldest %d of the superseded ones; "+
-			"a host that still runs one of them behind a stopped change loses that file", api.Counted(room, "more version"), left)
+	fit := min(len(older), free/2)
+	if left := keptBy(older[fit:]).count(); left > 0 {
+		env.Warn("superseded versions get half of the free room in the policy, so this leaves out the oldest %d of them; "+
+			"a host that still runs one of them behind a stopped change loses that file", left)
 	}
-	env.Note("this keeps %s and %s", api.Counted(current.count, "current version"), api.Counted(len(older), "superseded version"))
-	return acl.AddKeeps(p.text, slices.Concat(current.newest(room), older))
+	kept := keptBy(slices.Concat(current, older[:fit]))
+	env.Note("this keeps %s and %s", api.Counted(kept.current, "current version"), api.Counted(kept.superseded, "superseded version"))
+	return acl.AddKeeps(p.text, kept.keeps)
 }
 
 // cannotKeepAll explains an error that has stopped --keep-all before anything was signed.

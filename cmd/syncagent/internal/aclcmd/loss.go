@@ -28,6 +28,8 @@ type lossOptions struct {
 	wiped           bool     // the hosts that lose rights do not run: readers that are away are no reason to wait
 	gone            []string // peer IDs of the hosts that go, and of which the command has said that they are not connected
 	revokes         string   // the key whose values are void; empty: none
+	backdated       bool     // retire --at: later writes are meant to become void
+	byRules         bool     // rules keep the past, including the writes that this host has not seen
 	keepAll         bool     // the revocation voids no version that counts now
 }
 
@@ -42,10 +44,11 @@ func (f *lossOptions) add(cmd *cobra.Command) {
 // goes or returns, and asks the user. A revocation stops only if the user declines, or if --keep-all cannot keep the versions.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
-		if p.now != nil && (o.keep || o.keepAll || len(p.reviewed) > 0) {
+		if p.now != nil && !o.byRules && (o.keep || o.keepAll || len(p.reviewed) > 0) {
 			p.warnIfBehind(ctx, env, o.gone)
 		}
-		e, err := settle(ctx, env, p, o, previewOptions{askReaders: o.revokes == ""})
+		routine := o.routine(p)
+		e, err := settle(ctx, env, p, o, previewOptions{askReaders: o.revokes == "", voided: routine || o.keep || o.keepAll})
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -58,6 +61,11 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		}
 		if err := acceptLosses(env, o, e, exposures(p, e)); err != nil {
 			return err
+		}
+		if routine && err == nil {
+			if err := keepHistory(env, p, e); err != nil {
+				return err
+			}
 		}
 		warnings := append(p.takeWarnings(), e.revivedLines()...)
 		if err != nil {

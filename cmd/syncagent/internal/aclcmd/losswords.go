@@ -102,7 +102,7 @@ type pathCount struct {
 	count, hidden int // hidden: at paths that this agent may not read
 	older         int // paths that would show an older value instead
 	examples      []string
-	versions      []acl.Keep // at most one more than a policy can keep
+	versions      []record.Version
 }
 
 func (l *pathCount) add(change *apiv1.PathChange) {
@@ -120,11 +120,8 @@ func (l *pathCount) add(change *apiv1.PathChange) {
 // addVersion is add for a path that would stay as it is if this version were kept.
 func (l *pathCount) addVersion(change *apiv1.PathChange, version string) error {
 	l.add(change)
-	if len(l.versions) > acl.MaxKeeps {
-		return nil
-	}
 	v, _, err := record.ParseVersion(version)
-	l.versions = append(l.versions, acl.Keep{Version: v})
+	l.versions = append(l.versions, v)
 	return err
 }
 

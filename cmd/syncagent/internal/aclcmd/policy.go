@@ -94,7 +94,7 @@ func applyAs(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, check func
 			err = putInForce(ctx, env, admin, p)
 		}
 		if err == nil && !p.confirms && !p.handsOver {
-			reportReach(ctx, env)
+			reportReach(ctx, env, p.signed)
 		}
 		if api.CodeOf(err) != api.CodePrecondition || p.once || attempt == maxAttempts {
 			return err
@@ -154,6 +154,7 @@ func putInForce(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, p *chan
 		return err
 	}
 	admin.Applied(env, signed)
+	p.signed = signed
 	env.Show(map[string]any{"serial": r.GetSerial(), "hash": r.GetHash()}, func() { env.Note("policy with serial %d is in force here", r.GetSerial()) })
 	for _, fork := range open {
 		env.Warn("%s was made at the same time elsewhere, and is not merged: `syncagent acl log` says what to do", nameOf(fork))

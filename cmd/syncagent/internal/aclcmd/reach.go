@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -172,18 +173,31 @@ func (p *change) warnIfBehind(ctx context.Context, env *cli.Env, gone []string) 
 	}
 }
 
-// reportReach waits briefly for the members to get the policy in force, and says which of them lack it.
-func reportReach(ctx context.Context, env *cli.Env) {
+// reportReach waits briefly for the members to get the policy in force, and says which of them lack it. Signed is the text that the
+// command has applied, or nil.
+func reportReach(ctx context.Context, env *cli.Env, signed []byte) {
 	open, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, whileReached)
 	open = withoutStopped(open)
 	switch {
 	case err != nil:
 		env.Note("cannot tell which members have the policy: %v", err)
+	case lostToFork(ctx, env, signed):
+		env.Warn("another policy was made at the same time, and is in force instead of this one: `syncagent acl log` says what to do")
 	case len(open) > 0:
 		env.Note("not confirmed by %s: a host gets the policy when it connects to one that has it", namesOf(open))
 	case confirmed > 0:
 		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
 	}
+}
+
+// lostToFork reports whether the policy in force is known to lack the changes of a signed text.
+func lostToFork(ctx context.Context, env *cli.Env, signed []byte) bool {
+	own, err := acl.ParseSigned(signed)
+	if err != nil {
+		return false
+	}
+	now, err := env.Policy(ctx)
+	return err == nil && !now.Descends(own)
 }
 
 // confirmRevoked is reportReach for a revocation. It fails if there are other members and none has the policy.

@@ -13,7 +13,7 @@ import (
 // AdmitText returns the text of a policy from a backup with one more member in a group, or nil if it has the host there already.
 func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string) ([]byte, error) {
 	now := &cli.Policy{Signed: policy, All: policy.File}
-	text, err := admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
+	text, err := admitText(env, now, []acl.Identity{host}, admitOptions{groups: []string{group}, groupGiven: group != DefaultGroup})
 	if text == nil {
 		return nil, err
 	}

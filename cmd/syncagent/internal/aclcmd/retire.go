@@ -41,6 +41,7 @@ values that no remaining host confirms.`,
 func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions) error {
 	until := time.Now()
 	if o.at != "" {
+		o.loss.backdated = true
 		var err error
 		until, err = cli.ParseMoment("--at", o.at, until)
 		if err != nil {

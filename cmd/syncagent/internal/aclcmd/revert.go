@@ -2,12 +2,14 @@ package aclcmd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
@@ -20,8 +22,9 @@ func Revert(env *cli.Env) *cobra.Command {
 		Use:   "revert SERIAL",
 		Short: "Go back to an earlier policy",
 		Long: `Go back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists them.
-Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay. As with
-apply, live values are lost only with --drop. Invited hosts stay members by their invitation.`,
+Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay, as do the
+rules that keep the writes of replaced keys. As with apply, live values are lost only with --drop.
+Invited hosts stay members by their invitation.`,
 		RunE: cli.RunWith(env, runRevert, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -67,6 +70,10 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 			}
 		}
 		text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
+		if errors.Is(err, acl.ErrTooManyKeeps) {
+			return nil, api.Errorf(api.CodeTooLarge, "the two policies together have %w", err).
+				WithHint("copy the rules of `syncagent acl show %d` into the output of `syncagent acl show`, and apply that", signed.Serial)
+		}
 		if err != nil {
 			return nil, err
 		}

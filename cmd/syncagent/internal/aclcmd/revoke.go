@@ -44,7 +44,7 @@ func Revoke(env *cli.Env) *cobra.Command {
 		Long: `Permanently revoke a compromised key. It loses all rights, its connections are closed, and
 everything it ever wrote becomes void on every agent: paths fall back to what others
 wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
-host wrote. Versions that the policy kept before, as after ` + "`admit --replace`" + `, are voided too.
+host wrote. Versions that the policy kept before, as after ` + "`apply --keep`" + `, are voided too.
 Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
 The command refuses to revoke a permanent invitation that this host itself still depends on.
 
@@ -70,8 +70,8 @@ To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` 
 new key. It can keep the old name. The test lines of a revoked host become comments: uncomment
 them then. An invited host needs only the new invitation, and its groups again.
 
-A policy keeps at most 10,000 versions. Above that, --keep-all leaves out the oldest superseded ones.
-If that is not enough, it changes nothing: let a trusted host write the values again.`,
+A policy has room for 10,000 keep lines. --keep-all needs one for each write, and gives superseded
+versions at most half of the free room. If the current ones do not fit, it changes nothing.`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
@@ -129,7 +129,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		case err != nil:
 			return nil, err
 		case revoked.IsZero():
-		case len(p.now.File.Lacks(&acl.File{Keeps: keeps}).Keeps) > 0:
+		case !keepsAll(p.now.File, keeps):
 			return nil, cli.Usagef("%s is revoked already", who).WithHint("to keep more of its versions, give its key: %s", revoked)
 		default:
 			warn(p, revoked)
@@ -186,6 +186,15 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 	return nil
 }
 
+// keepsAll reports whether a text keeps these versions, by their own lines or with their writes.
+func keepsAll(f *acl.File, keeps []acl.Keep) bool {
+	lacked := f.Lacks(&acl.File{Keeps: keeps}).Keeps
+	for i, k := range lacked {
+		lacked[i] = wholeWrite(k.Version)
+	}
+	return len(f.Lacks(&acl.File{Keeps: lacked}).Keeps) == 0
+}
+
 // revokedBefore returns the key that a word meant if the command is repeated, and otherwise the zero key.
 func revokedBefore(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (none record.PublicKey, err error) {
 	revoked, found := lastRevoked(ctx, env, p, word)
@@ -236,8 +245,11 @@ func lastRevoked(ctx context.Context, env *cli.Env, p *cli.Policy, word string) 
 // revokeText returns the text that revokes a key, or nil if the text in force already does all of that.
 func revokeText(ctx context.Context, env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
 	text, err := acl.Revoke(text, key, keeps)
-	if errors.Is(err, acl.ErrTooManyKeeps) {
-		return nil, tooManyKeeps(err)
+	room := roomIn(p.now.Text, p.now.File)
+	if err != nil && len(keeps) > room.free {
+		return nil, room.refuse("nothing is changed", len(keeps),
+			"keep whole writes, if all their versions are good: pass the list through `cut -d- -f1,2 | sort -u`",
+			wayRewrite+";\n    then leave them out of the list")
 	}
 	if err != nil || unlessInForce(p.now, text) == nil {
 		return nil, err

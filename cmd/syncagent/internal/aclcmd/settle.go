@@ -2,8 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"syncagent/acl"
@@ -14,14 +12,20 @@ import (
 // settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
 // the hosts of a revoked invitation may have kept versions, and without those other values are lost.
 func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, options previewOptions) (*effect, error) {
-	options.voided = loss.keepAll
 	e, err := preview(ctx, env, p, options)
+	if options.voided && !loss.keepAll && api.CodeOf(err) == api.CodeBadRequest {
+		options.voided = false
+		e, err = preview(ctx, env, p, options)
+		if err == nil {
+			env.Note("this agent is too old to list the history, so none is kept for authors that lose a right")
+		}
+	}
 	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts}
 	switch {
 	case loss.keepAll:
 		steps = append(steps, keepVoided)
 	case loss.keep:
-		steps = append(steps, dropUnreviewed, keepLost)
+		steps = append(steps, dropUnreviewed, loss.keepLost)
 	default:
 		steps = append(steps, dropUnreviewed)
 	}
@@ -63,7 +67,7 @@ func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	return text, nil
 }
 
-// dropUnreviewed removes the keep lines that were written before their author was revoked, as by `admit --replace`. Nobody has
+// dropUnreviewed removes the keep lines that were written before their author was revoked, as by `apply --keep`. Nobody has
 // reviewed those versions with a break-in in mind.
 func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	if len(e.kept) == 0 {
@@ -100,30 +104,4 @@ func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 		return nil, nil
 	}
 	return acl.RemoveKeeps(p.text, unreviewed)
-}
-
-// keepLost adds keep lines for the values and deletes that would be lost.
-func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
-	count := e.lost.count + e.undeleted.count
-	if count == 0 {
-		return nil, nil
-	}
-	text, err := acl.AddKeeps(p.text, append(e.lost.versions, e.undeleted.versions...))
-	switch {
-	case errors.Is(err, acl.ErrTooManyKeeps):
-		return nil, tooManyKeeps(fmt.Errorf("%w: %d values would be lost", acl.ErrTooManyKeeps, count))
-	case err != nil:
-		return nil, err
-	case e.undeleted.count > 0:
-		env.Note("kept %s and %s", api.Counted(e.lost.count, "value"), api.Counted(e.undeleted.count, "delete"))
-	default:
-		env.Note("kept %s", api.Counted(e.lost.count, "value"))
-	}
-	return text, nil
-}
-
-func tooManyKeeps(err error) *api.Error {
-	return api.Errorf(api.CodeTooLarge, "%w", err).
-		WithHint("a version without its index keeps the whole write; or write the values again with a trusted identity before\n" +
-			"you change the policy, by `put` or `batch`: `import` skips unchanged values")
 }
