@@ -164,22 +164,21 @@ web2: ` + mailKey + " | " + latest,
 web3: test ! -e /etc/ssl/web/www.example.com/www.example.com.conf
 web1: syncagent hosts >hosts; ! grep certificate- hosts`,
 		},
-		example{
-			begins: "syncagent acl revoke web1", on: "web2",
-			before: `web1: syncagent put /demo/void soon
+	)
+	// A host misses a renewal, the authority fails, and somebody breaks into the host that renews.
+	r.each(`web1: syncagent put /demo/kept yes
 lab: ip link set vb-web2 down
 web1: until syncagent peers | grep web2 | grep away; do sleep 0.2; done
-web1: ` + renew + ` --cert-name www.example.com; ` + www + ` web1 web3; syncagent put /demo/a b --wait connected
+web1: `+renew+` --cert-name www.example.com; `+www+` web1 web3; syncagent put /demo/a b --wait connected
 lab: ip link set vb-web2 up
-web1: until ` + www + ` web2; do sleep 0.2; done
+web1: until `+www+` web2; do sleep 0.2; done
 web3: systemctl stop pebble
-web1: ! ` + renew + `; ` + www + ` web1 web2 web3
+web1: ! `+renew+`; `+www+` web1 web2 web3
 web1: syncagent cert ca --dir old --expires 10m; syncagent put /certs/web/old.pem @old/ca.crt # 60 of its 70 minutes are over
 web1: until syncagent hosts | grep -c certificate-ends | grep 3; do sleep 0.2; done
-lab: cp -p /mnt/web1/root/etc/syncagent/admin.key /mnt/web2/root/etc/syncagent/`,
-			then: "web2: ! syncagent get /demo/void\nweb1: " + www + " web2 web3; " + shop + " web2 web3",
-		},
-	)
+lab: cp -p /mnt/web1/root/etc/syncagent/admin.key /mnt/web2/root/etc/syncagent/
+web2: syncagent acl revoke web1 --keep-all; syncagent get /demo/kept`, r.run)
+	r.host("web1").soon(www + " web2 web3; " + shop + " web2 web3")
 }
 
 // legoExample types the example of lego for version 4, which Debian 12 and 13 have.
