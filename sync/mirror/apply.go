@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -142,10 +143,15 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if len(visiblePaths(p, files)) == 0 {
 		return a.placer.replace(p, files) // nothing that anybody could see changes
 	}
-	if err := a.completeNext(p, files, a.checker.staged()); err != nil {
+	if err := a.completeGeneration(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	if err := a.checker.checkStaged(ctx, p, files); err != nil || a.stepper.Refused() {
+	err = a.checker.checkStaged(ctx, p, files)
+	if errors.Is(err, errBadName) {
+		rest, _ := a.placer.withoutFailedWrites(p)
+		return a.applyAllOrNothing(ctx, rest)
+	}
+	if err != nil || a.stepper.Refused() {
 		return err
 	}
 	if !a.onTrial() {
@@ -176,10 +182,10 @@ func (a *applier) dryRun(ctx context.Context, items []plan.Item) (r trigger.Resu
 	}
 	outdated := a.todo.outdatedWrites()
 	files, err := a.placer.stageAll(ctx, writes, false)
-	if err != nil || a.todo.outdatedWrites() > outdated || a.completeNext(p, files, true) != nil {
+	if err != nil || a.todo.outdatedWrites() > outdated || a.completeGeneration(p, files) != nil {
 		return r, false
 	}
-	return a.checker.ask(ctx, p, files)
+	return a.checker.ask(ctx, proposal{plan: p, files: files})
 }
 
 // goLive makes a staged change visible, and has it tried.
@@ -241,25 +247,20 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 	return a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...))
 }
 
-// completeNext links the unchanged files into the staging directory, if a swap or a check needs them.
-func (a *applier) completeNext(p plan.Plan, files []staged, checked bool) error {
-	from, stay := "", layout.Set{}
-	switch {
-	case a.o.swaps():
-		var err error
-		from = a.j.Summary().Generation + "/"
-		stay, err = a.generations.remainingFiles(p)
-		if err != nil {
-			return err
-		}
-	case !checked:
-		return nil // nobody looks
-	default:
-		a.j.EachFile(func(path string) { stay[path] = true })
-		for _, i := range slices.Concat(p.RemoveFirst, p.Remove, p.Forget) {
-			delete(stay, i.Path)
-		}
+// completeGeneration links the unchanged files into the staging directory, if that is the next generation.
+func (a *applier) completeGeneration(p plan.Plan, files []staged) error {
+	if !a.o.swaps() {
+		return nil
 	}
+	stay, err := a.generations.remainingFiles(p)
+	if err != nil {
+		return err
+	}
+	return a.dir.top.LinkStaged(a.j.Summary().Generation+"/", unstaged(stay, files), a.dir.files(), true)
+}
+
+// unstaged returns the paths that the staging directory lacks for the whole state, given those that a change does not remove.
+func unstaged(stay layout.Set, files []staged) []string {
 	for _, f := range files {
 		if f.temp == "" { // the directory had it before the mirror, so the journal may not
 			stay[f.item.Path] = true
@@ -267,5 +268,5 @@ func (a *applier) completeNext(p plan.Plan, files []staged, checked bool) error 
 			delete(stay, f.item.Path)
 		}
 	}
-	return a.dir.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), a.dir.files(), a.o.swaps())
+	return slices.Sorted(maps.Keys(stay))
 }

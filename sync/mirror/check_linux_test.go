@@ -45,7 +45,7 @@ func TestCheckSeesNewFilesUnderTheirNames(t *testing.T) {
 				t.Fatal(err)
 			}
 			seen := b.dir + ".seen"
-			b.opt.Check = shell(`cd '` + b.dir + `' && find -L . -name '.sync*' -prune -o -type f -print | sort | xargs grep -H . > '` + seen + `'; cat >> '` + seen + `'; ! grep -q bad old`)
+			b.opt.Check = shell(`cd '` + b.dir + `'; grep -q bad old || exit 0; find -L . -name '.sync*' -prune -o -type f -print | sort | xargs grep -H . > '` + seen + `'; cat >> '` + seen + `'; false`)
 			b.src.write(put("/p/old", "bad"), put("/p/new/dir/a", "5"), put("/p/new/dir/b", "6"), put("/p/n", "7"), del("/p/d/gone"))
 			m := b.mirror()
 			err := m.Once(t.Context())

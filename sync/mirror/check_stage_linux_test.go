@@ -65,12 +65,12 @@ func TestCheckMayBuildFiles(t *testing.T) {
 	b.expect(map[string]string{"a": "2", "a.db": "2"})
 }
 
-func TestCheckThatListsNothingFailsOnce(t *testing.T) {
+func TestCheckThatListsNothingSeesARefusedChangeOnce(t *testing.T) {
 	t.Parallel()
-	b := checkedBench(t, "cat a >> ../runs && false")
+	b := checkedBench(t, "cat a >> ../runs && grep -q 1 a")
 	b.src.write(put("/p/a", "2"))
 	err := b.once()
-	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "2" {
+	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "21" {
 		t.Errorf("%q, %v", runs, err)
 	}
 }

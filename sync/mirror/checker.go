@@ -5,14 +5,10 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"syncagent/internal/progress"
-	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
-	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
@@ -44,14 +40,11 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 	if !c.staged() {
 		return nil
 	}
-	view, err := c.view(p, files)
+	r, blind, err := c.runOn(ctx, proposal{plan: p, files: files}, c.once)
 	if err != nil {
 		return fmt.Errorf("show the staged files to the check: %w", err)
 	}
-	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))
-	job.NeverBlind = c.once
-	r, blind := job.Staged(ctx, view)
-	if blind != "" && job.NeverBlind {
+	if blind != "" && c.once {
 		c.fellBack = true
 		return ctx.Err()
 	}
@@ -59,15 +52,9 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 }
 
 // ask runs the check on staged files, and records nothing. It returns false if they cannot be shown to it.
-func (c *checker) ask(ctx context.Context, p plan.Plan, files []staged) (r trigger.Result, seen bool) {
-	view, err := c.view(p, files)
-	if err != nil {
-		return r, false
-	}
-	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))
-	job.NeverBlind = true
-	r, blind := job.Staged(ctx, view)
-	return r, blind == ""
+func (c *checker) ask(ctx context.Context, next proposal) (r trigger.Result, seen bool) {
+	r, blind, err := c.runOn(ctx, next, true)
+	return r, err == nil && blind == ""
 }
 
 // checkPlaced checks a change whose files are in place. If that fails, the step is refused.
@@ -137,36 +124,4 @@ func (b *board) showBlind(o *Options, j *journal.Journal) {
 			"(--check-in-place), or let it read $SYNCAGENT_STAGED", o.Dir, blind.Why)
 	}
 	b.set(func(s *Status) { s.Unchecked = why })
-}
-
-// view describes the change for the sandbox.
-func (c *checker) view(p plan.Plan, files []staged) (v sandbox.Spec, err error) {
-	v = sandbox.Spec{Dir: c.o.Dir, Next: layout.NextDir, Live: c.j.Summary().Generation}
-	if d, ok := c.disk.(fsys.OS); ok {
-		v.Next = d.NameOnDisk(v.Next)
-	}
-	v.Outside, err = filepath.Abs(c.journalPath + ".staged")
-	if err != nil {
-		return v, err
-	}
-	v.Gone = plan.Paths(p.Removals())
-	if v.Live == "" {
-		v.Put = visiblePaths(plan.Plan{}, files)
-		return v, nil
-	}
-	next, err := c.dir.top.Open(layout.NextDir)
-	if err != nil {
-		return v, err
-	}
-	for i, path := range v.Gone {
-		v.Gone[i] = layout.First(path)
-	}
-	v.Gone = slices.DeleteFunc(v.Gone, func(n string) bool { _, err := next.Lstat(n); return err == nil })
-	entries, err := next.Entries()
-	for _, e := range entries {
-		if !c.dir.isLink(e.Name()) {
-			v.Put = append(v.Put, e.Name())
-		}
-	}
-	return v, err
 }

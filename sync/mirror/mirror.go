@@ -97,7 +97,7 @@
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
 //	delayer      has a change wait for large values on their way         incoming*.go
-//	checker      has the check judge a change                            checker.go
+//	checker      has the check judge a change                            checker*.go
 //	editGuard    decides which local edits stay                          edits*.go
 //	keeper       saves the files of others before they are replaced      replaced.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go

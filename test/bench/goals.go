@@ -24,7 +24,7 @@ var goals = []goal{
 	{"renewals disk 500", 10, ""},
 	{"renewals disk 5000", 10, ""},
 	{"mirror rest disk", 0, ""},
-	{"check", 2, "links"},
+	{"check", 0.5, "links"},
 	{"swap", 2, "links"},
 	{"template", 1, "Consul template"},
 	{"render", 1, "Consul template"},

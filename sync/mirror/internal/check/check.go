@@ -68,7 +68,39 @@ func (j *Job) On(ctx context.Context, files string) trigger.Result {
 	return j.run(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
 }
 
-// Staged runs a check for a change that is staged in view.Next. The check sees the new files under their real names, unless it
+// Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. It returns false if the
+// check needs Staged instead. One that fails with the present files too may do so: a Makefile can hand $SYNCAGENT_STAGED to a daemon.
+func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result, judged bool) {
+	texts := j.Command.Texts(maxScript)
+	if slices.ContainsFunc(texts, namesStaged) || needsSudo(texts) {
+		return r, false
+	}
+	r, err := j.inView(ctx, view)
+	switch {
+	case err != nil:
+		return r, false
+	case r.Exit <= 0: // it has passed, or has timed out and would only do so again
+		return r, true
+	case len(view.Put)+len(view.Gone) == 0:
+		return r, false
+	}
+	view.Put, view.Gone = nil, nil
+	present, err := j.inView(ctx, view)
+	return r, ctx.Err() != nil || (err == nil && present.Err == nil)
+}
+
+// inView is inSandbox for a check that does not name the staged files.
+func (j *Job) inView(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
+	stage := watchStage(view)
+	defer stage.close()
+	r, err := j.inSandbox(ctx, view, view.StagedOutside())
+	if err != nil {
+		return r, err
+	}
+	return j.repeatIfTripped(ctx, view, stage, r), nil
+}
+
+// Staged runs a check for a change whose whole state is in view.Next. The check sees the new files under their real names, unless it
 // compares them with the old ones. Where they cannot be shown, it runs on the old files. Blind then says why, unless the check
 // looks for the staged files itself.
 func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, blind string) {
@@ -83,7 +115,7 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 		view.Outside, shown = "", staged
 	}
 	err := errSudo
-	if os.Geteuid() == 0 || !slices.ContainsFunc(texts, callsSudo) {
+	if !needsSudo(texts) {
 		r, err = j.inSandbox(ctx, view, shown)
 	}
 	switch {
@@ -130,6 +162,10 @@ var (
 	comment  = regexp.MustCompile(`(?m)(^|\s)#.*$`)
 	sudoWord = regexp.MustCompile(`(^|[^\w.%-])sudo($|[^\w./:-])`)
 )
+
+func needsSudo(texts []string) bool {
+	return os.Geteuid() != 0 && slices.ContainsFunc(texts, callsSudo)
+}
 
 // callsSudo reports whether sudo is a word of a text, outside of comments.
 func callsSudo(text string) bool { return sudoWord.MatchString(comment.ReplaceAllString(text, "")) }

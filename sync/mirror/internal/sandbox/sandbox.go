@@ -37,8 +37,11 @@ type Spec struct {
 	Live string   `json:"live,omitempty"` // generation that they replace as a whole; empty: the files lie in the directory itself
 	Put  []string `json:"put"`            // files that are new or replaced; with Live, names that become links
 	Gone []string `json:"gone"`
+	// Temps has the temporary name of each file of Put, in its directory below Next. It requires Outside, and no Live. If it is nil,
+	// Next has all files under their real names.
+	Temps map[string]string `json:"temps,omitzero"`
 	// Outside is the absolute name for a directory that nobody else uses. If it is not empty, the check finds Next empty or not
-	// at all, and the staged files in StagedOutside.
+	// at all, and all files after the change in StagedOutside.
 	Outside string `json:"outside,omitempty"`
 	// Hide asks for an overlay that hides Next, for a change that needs none. It requires Outside. A check that writes below Dir then
 	// fails with ExitFailed, because it could otherwise rely on its writes.
@@ -170,12 +173,17 @@ func (v *Spec) mount() (upper *os.Root) {
 	for _, path := range v.Gone {
 		must(dir.RemoveAll(path))
 	}
-	if v.Live == "" {
+	switch {
+	case v.Live != "":
+		v.showGeneration(next, dir)
+	case v.Temps != nil:
+		for _, path := range v.Put {
+			showTemp(path, v.Temps[path], next, dir)
+		}
+	default:
 		for _, path := range v.Put {
 			showStaged(path, next, dir)
 		}
-	} else {
-		v.showGeneration(next, dir)
 	}
 	if v.Outside != "" {
 		v.moveStage(next, dir)
@@ -197,18 +205,32 @@ func (v *Spec) showGeneration(next, dir *os.Root) {
 	}
 }
 
-// moveStage shows the staged files at StagedOutside instead of below the mirror's directory. On disk that name is a link to them,
-// because the check may pass it to a daemon, which sees none of the mounts.
+// moveStage covers the staging directory, and shows all files after the change at StagedOutside.
+//
+// The check may pass that name to a daemon, which sees none of the mounts. So on disk it is a link to the staged files. If these lack
+// their real names, the link leads to itself: Docker would make an empty directory at a free name, which many checks pass.
 func (v *Spec) moveStage(next, dir *os.Root) {
-	must(os.RemoveAll(v.Outside))
-	must(os.Mkdir(v.Outside, 0o700))
-	must(os.Symlink(v.Dir+"/"+v.Next, v.StagedOutside()))
-	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
-	must(os.Mkdir(v.StagedOutside(), 0o700))
-	bind(next, ".", mustValue(os.OpenRoot(v.Outside)), layout.Name(v.StagedOutside()))
+	name := layout.Name(v.StagedOutside())
+	if v.Temps == nil {
+		v.makeOutside(v.Dir + "/" + v.Next)
+		bind(next, ".", mustValue(os.OpenRoot(v.Outside)), name)
+	}
 	if _, err := dir.Lstat(v.Next); err == nil {
 		cover(dir, v.Next)
 	}
+	if v.Temps != nil {
+		v.makeOutside(name)
+		bindReadOnly(dir, v.StagedOutside()) // what a check builds there must not land among the live files
+	}
+}
+
+// makeOutside makes StagedOutside: an empty directory for the check, and a symbolic link for everybody else.
+func (v *Spec) makeOutside(linkTo string) {
+	must(os.RemoveAll(v.Outside))
+	must(os.Mkdir(v.Outside, 0o700))
+	must(os.Symlink(linkTo, v.StagedOutside()))
+	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
+	must(os.Mkdir(v.StagedOutside(), 0o700))
 }
 
 // cover mounts an empty directory over one that has files.
@@ -235,6 +257,26 @@ func (v *Spec) renames(dir *os.Root) bool {
 		info, err := dir.Lstat(path)
 		return err != nil || !info.Mode().IsRegular()
 	})
+}
+
+// showTemp puts a file with a temporary name at its path.
+func showTemp(path, temp string, next, dir *os.Root) {
+	if info, err := dir.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		makeDirs(layout.Parent(path), next, dir)
+		must(dir.RemoveAll(path))
+		must(dir.WriteFile(path, nil, 0o600))
+	}
+	bind(next, layout.Join(layout.Parent(path), temp), dir, path)
+}
+
+// makeDirs makes a directory that is only staged so far, and its parents.
+func makeDirs(path string, next, dir *os.Root) {
+	if _, err := dir.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	makeDirs(layout.Parent(path), next, dir)
+	must(dir.Mkdir(path, 0o700))
+	imitate(dir, path, mustValue(next.Lstat(path)))
 }
 
 // showStaged puts a staged file at its path, or the highest directory above it that is not there yet.
@@ -360,6 +402,17 @@ func bind(from *os.Root, source string, to *os.Root, target string) {
 	a, b := mustValue(from.OpenFile(source, unix.O_PATH, 0)), mustValue(to.OpenFile(target, unix.O_PATH, 0))
 	attach(target, fdPath(a), fdPath(b), "", unix.MS_BIND, "")
 	must(errors.Join(a.Close(), b.Close()))
+}
+
+// bindReadOnly shows a directory at a second place, with the mounts below it.
+func bindReadOnly(dir *os.Root, target string) {
+	f := mustValue(dir.Open("."))
+	attach(target, fdPath(f), target, "", unix.MS_BIND|unix.MS_REC, "")
+	must(f.Close())
+	var mounted unix.Statfs_t
+	must(unix.Statfs(target, &mounted))
+	locked := uintptr(mounted.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC) // a user namespace may not drop these
+	attach(target, "", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|locked, "")
 }
 
 // attach mounts something. Errors call it by a name.

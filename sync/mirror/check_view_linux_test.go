@@ -1,0 +1,95 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/trigger"
+)
+
+// stagedUnnamed is the value of the variable, for a check that reads it as a compiled program or a Makefile does.
+const stagedUnnamed = `"$(printenv SYNCAGENT_"STAGED")"`
+
+// Traefik loads *.yml from all subdirectories, and cron ignores a file with two links.
+func TestOthersFindNoStagedNamesOrHardLinksDuringACheck(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "! grep -rq wrong .")
+	b.src.write(put("/p/same", "1"))
+	b.mustOnce()
+	for _, change := range []op{put("/p/a", "wrong"), put("/p/new/dir/b", "2")} {
+		b.src.write(change)
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			found := b.files()
+			maps.DeleteFunc(found, func(path, _ string) bool { return layout.IsTemp(filepath.Base(path)) })
+			if links := b.stat("same").Nlink; show(found) != `a="1" same="1"` || links != 1 {
+				t.Errorf("others find %s, with %d links", show(found), links)
+			}
+			return runCommand(ctx, c, stdin, env)
+		}
+		if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+			t.Error(err)
+		}
+	}
+}
+
+func TestVariableShowsTheWholeStateInTheView(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "(cd "+stagedUnnamed+" && grep -r . *) >> ../seen")
+	for _, change := range []op{put("/p/d/b", "2"), put("/p/a", "3"), del("/p/a")} {
+		b.src.write(change)
+		b.mustOnce()
+	}
+	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a:1\nd/b:2\n"+"a:3\nd/b:2\n"+"d/b:2\n" {
+		t.Errorf("the check saw %q", seen)
+	}
+}
+
+func TestCheckMayHandTheVariableToADaemon(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "true")
+	for _, text := range []string{"good", "bad", "good again"} {
+		b.src.write(put("/p/a", text))
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			must(t, runCommand(ctx, c, stdin, env).Err)
+			staged := strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")
+			if os.MkdirAll(staged, 0o700) != nil || stateOf(staged) == "a=bad" { // Docker makes what is missing
+				return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
+			}
+			return trigger.Result{}
+		}
+		if err := m.Once(t.Context()); (err != nil) != (text == "bad") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestWhatACheckBuildsBelowTheVariableDoesNotGoLive(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "cp a "+stagedUnnamed+"/a.db")
+	b.src.write(put("/p/a", "2"))
+	b.mustOnce()
+	b.expect(map[string]string{"a": "2"})
+}
+
+func TestNameThatCannotBeStagedHoldsOnlyItsWrite(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.Check = shell(`test -d "$SYNCAGENT_STAGED"`)
+	b.src.write(put("/p/a:", "1"), put("/p/b", "2"))
+	b.src.write(put("/p/c", "3"))
+	m := b.mirror()
+	m.disk = refuseTo("rename", b.path(layout.NextDir+"/a:"), syscall.EINVAL)
+	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+		t.Error(err)
+	}
+	b.expect(map[string]string{"c": "3"})
+}

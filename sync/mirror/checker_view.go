@@ -1,0 +1,114 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/trigger"
+)
+
+// proposal is a state that the check judges before the directory has it.
+type proposal struct {
+	plan  plan.Plan
+	files []staged // of the plan's writes; nameAll changes their temporary paths
+}
+
+// errBadName says that the file system refuses the name of a staged file. Its path has failed.
+var errBadName = errors.New("a staged file cannot get its name")
+
+// runOn runs the check on a proposal. The staged files get their real names on disk only if the check cannot do without.
+// Blind is that of check.Job.Staged.
+func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r trigger.Result, blind string, err error) {
+	if err := c.dir.top.MakeDirs(layout.NextDir); err != nil {
+		return r, "", err
+	}
+	view, err := c.view(next)
+	if err != nil {
+		return r, "", err
+	}
+	job := c.commands.job(c.o.Check, plan.Paths(next.plan.Changes()))
+	job.NeverBlind = neverBlind
+	if !c.o.swaps() {
+		if r, judged := job.Private(ctx, c.withTemps(view, next.files)); judged {
+			return r, "", nil
+		}
+		if err := c.nameAll(next); err != nil {
+			return r, "", err
+		}
+	}
+	r, blind = job.Staged(ctx, view)
+	return r, blind, nil
+}
+
+// nameAll gives the staging directory the whole state of a proposal, under the real names.
+func (c *checker) nameAll(next proposal) error {
+	for n, f := range next.files {
+		if f.temp == "" {
+			continue
+		}
+		named := layout.NextDir + "/" + f.item.Path
+		if err := c.dir.top.Move(f.temp, named); err != nil {
+			return cmp.Or(c.todo.fail(f.item.Path, err), errBadName)
+		}
+		next.files[n].temp = named
+	}
+	stay := layout.NewSet(filesOf(c.j)...)
+	for _, i := range slices.Concat(next.plan.Removals(), next.plan.Forget) {
+		delete(stay, i.Path)
+	}
+	return c.dir.top.LinkStaged("", unstaged(stay, next.files), c.dir.files(), false)
+}
+
+// withTemps returns a view of files that have their temporary names.
+func (c *checker) withTemps(v sandbox.Spec, files []staged) sandbox.Spec {
+	v.Temps = map[string]string{}
+	for _, f := range files {
+		if f.temp != "" {
+			v.Temps[f.item.Path] = c.nameOnDisk(layout.Name(f.temp))
+		}
+	}
+	return v
+}
+
+func (c *checker) nameOnDisk(own string) string {
+	if d, ok := c.disk.(fsys.OS); ok {
+		return d.NameOnDisk(own)
+	}
+	return own
+}
+
+// view describes a proposal for the sandbox.
+func (c *checker) view(next proposal) (v sandbox.Spec, err error) {
+	v = sandbox.Spec{Dir: c.o.Dir, Next: c.nameOnDisk(layout.NextDir), Live: c.j.Summary().Generation}
+	v.Outside, err = filepath.Abs(c.journalPath + ".staged")
+	if err != nil {
+		return v, err
+	}
+	v.Gone = plan.Paths(next.plan.Removals())
+	if v.Live == "" {
+		v.Put = visiblePaths(plan.Plan{}, next.files)
+		return v, nil
+	}
+	stage, err := c.dir.top.Open(layout.NextDir)
+	if err != nil {
+		return v, err
+	}
+	for i, path := range v.Gone {
+		v.Gone[i] = layout.First(path)
+	}
+	v.Gone = slices.DeleteFunc(v.Gone, func(n string) bool { _, err := stage.Lstat(n); return err == nil })
+	entries, err := stage.Entries()
+	for _, e := range entries {
+		if !c.dir.isLink(e.Name()) {
+			v.Put = append(v.Put, e.Name())
+		}
+	}
+	return v, err
+}
