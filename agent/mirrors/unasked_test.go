@@ -64,6 +64,8 @@ func unaskedCases() []unaskedCase {
 	noWaves := whileOff(setting("waves", nil))
 	unguarded := whileOff(setting("waves", nil), setting("hold", nil), setting("check", nil), setting("probe", nil), setting("rollback", nil))
 	keepsToken := unaskedResult{has: "token=1", state: "incomplete", alarm: mirror.KeepsVoid + ": /app/token"}
+	purge := inOrder(working(needsEdit), emptyDirectories)
+	staysEmpty := unaskedResult{lacks: all, spared: "on_change probe", state: "held", alarm: "it stays empty"}
 	return []unaskedCase{
 		{
 			name: "an edit is checked and undone", event: edit,
@@ -103,6 +105,26 @@ func unaskedCases() []unaskedCase {
 		}, {
 			name: "a refill is forced", works: "false", event: reboot,
 			want: unaskedResult{has: all, ran: "on_change", spared: "check", state: "incomplete", probeFails: true},
+		}, {
+			name: "a running mirror leaves out a refill that fails", event: purge, want: staysEmpty,
+		}, {
+			name: "a refused refill outlasts a restart", before: purge, works: "false", event: restart, want: staysEmpty,
+		}, {
+			name: "a refused refill is tried again", before: purge, event: inOrder(expire),
+			want: unaskedResult{has: all, ran: "on_change"},
+		}, {
+			name: "a refused refill keeps the last good state", before: inOrder(noWaves, working("! has logo=1"), putting("logo", "1"), purge),
+			works: "! has logo=1", event: inOrder(expire),
+			want: unaskedResult{has: all, neverLoaded: "logo=1", state: "incomplete"},
+		}, {
+			name: "a refused refill can be confirmed", before: purge, works: "! is check", event: confirm,
+			want: unaskedResult{has: all, ran: "on_change"},
+		}, {
+			name: "a refused refill can be repaired", before: purge, works: needsEdit, event: putting("site", "new"),
+			want: unaskedResult{has: "site=new logo=0", neverLoaded: "site=good"},
+		}, {
+			name: "a refused refill stops no other host", before: whileOff(setting("waves", []string{"1", "all"})), event: purgeAheadOfOthers,
+			want: staysEmpty,
 		}, {
 			name: "retries never give up", works: "false", event: inOrder(reboot, func(*world) { time.Sleep(2 * time.Minute) }, working("true"), expire, expire),
 			want: unaskedResult{has: all, log: "the probe succeeds again"},
@@ -195,6 +217,15 @@ func rebootBehindOthers(w *world) {
 		}
 	}
 	whileOff(func(*world) { w.hosts = late.hosts })(w)
+}
+
+// purgeAheadOfOthers has the first two hosts refuse their refill before a change. It leaves only these in the world.
+func purgeAheadOfOthers(w *world) {
+	first := &world{t: w.t, hosts: w.hosts[:2]}
+	inOrder(working("! has site=good"), emptyDirectories)(first)
+	inOrder(putting("logo", "1"))(w)
+	w.wantCurrent(w.hosts[2:]...)
+	whileOff(func(*world) { w.hosts = first.hosts })(w)
 }
 
 func TestChangesWithoutAPut(t *testing.T) {

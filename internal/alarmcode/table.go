@@ -289,7 +289,7 @@ var (
 		Code: "mirror-held", Urgency: oldFiles,
 		Means: "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the " +
 			"policy no longer lets this host read them, another host stopped a change that spreads in waves, there is no room for " +
-			"one of its large files, or the check refuses to undo a local edit",
+			"one of its large files, or the check refuses to undo a local edit or to refill the directory",
 		Hint: "repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or " +
 			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
 			"(--all-hosts: on every host)",

@@ -11,7 +11,7 @@ const (
 	Retained = "retained" // the store no longer shows values that nobody deleted
 	Stopped  = "stopped"  // another host has stopped the change
 	NoRoom   = "no-room"  // the change waits for a large value that the store has no room for
-	Edited   = "edited"   // the check refuses to undo a local edit
+	Edited   = "edited"   // the check refuses to undo a local edit, or to refill an emptied directory
 )
 
 // Of a mirror that is incomplete.

@@ -21,6 +21,7 @@ type applier struct {
 	ledger      *ledger
 	keeper      *keeper
 	placer      *placer
+	pruner      *pruner
 	generations *generations
 	stepper     *step.Stepper
 	checker     *checker
@@ -118,6 +119,9 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	if err := a.pruner.prune(ctx); err != nil {
+		return err
+	}
 	if len(p.Changes()) == 0 {
 		return a.placer.removeFiles(nil, p.Forget)
 	}
@@ -212,6 +216,9 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 		return err
 	}
 	a.placer.clearNext() // no command may find a file twice, or with a second hard link
+	if err := a.pruner.prune(ctx); err != nil {
+		return err
+	}
 	if err := a.endMove(ctx, p); err != nil {
 		return err
 	}

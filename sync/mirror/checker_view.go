@@ -18,6 +18,8 @@ import (
 type proposal struct {
 	plan  plan.Plan
 	files []staged // of the plan's writes; nameAll changes their temporary paths
+
+	goneDirs, emptyDirs []string // emptied directories that go, and that stay
 }
 
 // errBadName says that the file system refuses the name of a staged file. Its path has failed.
@@ -59,6 +61,11 @@ func (c *checker) nameAll(next proposal) error {
 		}
 		next.files[n].temp = named
 	}
+	for _, d := range next.emptyDirs {
+		if err := c.dir.top.MakeStagingDirs(d, c.dir.files(), false); err != nil {
+			return err
+		}
+	}
 	stay := layout.NewSet(filesOf(c.j)...)
 	for _, i := range slices.Concat(next.plan.Removals(), next.plan.Forget) {
 		delete(stay, i.Path)
@@ -91,7 +98,7 @@ func (c *checker) view(next proposal) (v sandbox.Spec, err error) {
 	if err != nil {
 		return v, err
 	}
-	v.Gone = plan.Paths(next.plan.Removals())
+	v.Gone = append(plan.Paths(next.plan.Removals()), next.goneDirs...)
 	if v.Live == "" {
 		v.Put = visiblePaths(plan.Plan{}, next.files)
 		return v, nil

@@ -11,7 +11,6 @@ import (
 
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/trigger"
 )
 
 // The stored version of a file need not work any more on a host where somebody has changed it: a package that removes its configuration
@@ -40,13 +39,8 @@ type editGuard struct {
 	kept  map[string]plan.Item // the undos that this pass has left out
 }
 
-// dryRun checks some writes and removals without making them. It returns false if the check cannot see them.
-type dryRun func(context.Context, []plan.Item) (r trigger.Result, seen bool)
-
 // checksUndos reports whether a check can judge an undo before the edit is lost.
-func (o *Options) checksUndos() bool {
-	return o.Mode == ModePull && len(o.Check) > 0 && !o.CheckInPlace
-}
+func (o *Options) checksUndos() bool { return o.Mode == ModePull && o.checksAhead() }
 
 // load reads the decisions of earlier sessions. If they are lost, the check judges the edits again.
 func (g *editGuard) load() {
@@ -67,12 +61,12 @@ func (g *editGuard) beginPass() {
 	}
 }
 
-// endPass saves and posts the edits that stay.
-func (g *editGuard) endPass() {
+// endPass saves and posts the edits that stay. The paths of a refused refill count as such, so that an operator can confirm them.
+func (g *editGuard) endPass(unfilled []string) {
 	if !g.o.checksUndos() {
 		return
 	}
-	now, paths := keptEdits{Attrs: g.attrs(), Edits: map[string]string{}}, layout.Set{}
+	now, paths := keptEdits{Attrs: g.attrs(), Edits: map[string]string{}}, layout.NewSet(unfilled...)
 	for path, i := range g.kept {
 		if b, _ := g.j.Base(path); b.Version == i.Base.Version { // else a later step has replaced the file
 			now.Edits[path] = g.digest(i)
@@ -154,12 +148,9 @@ func (g *editGuard) judge(ctx context.Context, try dryRun, others, stayed, fresh
 	case r.Err == nil:
 		return nil
 	}
-	search := undoSearch{
+	search := choreSearch{
 		inTime: func() bool { return ctx.Err() == nil && time.Now().Before(end) },
-		passes: func(undos []plan.Item) bool {
-			r, seen := try(ctx, slices.Concat(others, undos))
-			return seen && r.Err == nil
-		},
+		passes: func(undos []plan.Item) bool { return try.passes(ctx, slices.Concat(others, undos)) },
 	}
 	stay := slices.Concat(stayed, search.refused(fresh))
 	if len(stay) > 0 {

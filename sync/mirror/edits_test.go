@@ -31,11 +31,11 @@ func TestUndoSearch(t *testing.T) {
 			undos = append(undos, plan.Item{Path: fmt.Sprint(n)})
 		}
 		runs := 0
-		search := undoSearch{inTime: func() bool { return true }, passes: func(some []plan.Item) bool {
+		search := choreSearch{inTime: func() bool { return true }, passes: func(some []plan.Item) bool {
 			runs++
 			return c.passes(func(path string) bool { return slices.Contains(plan.Paths(some), path) })
 		}}
-		if got := strings.Join(plan.Paths(search.refused(undos)), " "); got != c.want || runs > maxUndoChecks+1 {
+		if got := strings.Join(plan.Paths(search.refused(undos)), " "); got != c.want || runs > maxSearchChecks+1 {
 			t.Errorf("%s: %q stay after %d checks, want %q", name, got, runs, c.want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestNoEditStaysForAFailureThatEndsDuringTheSearch(t *testing.T) {
 	t.Parallel()
 	for failures := range 20 {
 		runs := 0
-		search := undoSearch{inTime: func() bool { return true }, passes: func([]plan.Item) bool {
+		search := choreSearch{inTime: func() bool { return true }, passes: func([]plan.Item) bool {
 			runs++
 			return runs > failures
 		}}
@@ -106,6 +106,11 @@ func TestSingleFileKeepsAnEditAndIsRefilled(t *testing.T) {
 	}
 	b.expectShown("")
 	must(t, os.RemoveAll(b.dir))
+	if err := b.once(); err == nil || !strings.Contains(err.Error(), whyNoRefill) {
+		t.Errorf("error %v", err)
+	}
+	b.expectShown("")
+	must(t, os.Remove(b.dir+".purged"))
 	b.mustOnce()
 	b.expectShown("plugin=loads")
 }

@@ -39,7 +39,7 @@
 //	held        removals wait because they are too many, would leave no      Confirm, or the paths being shown again
 //	            file, or nobody deleted the paths; or a change waits
 //	            because it failed on another host; or the check refuses      UndoEdits, or another version of the path
-//	            to undo a local edit
+//	            to undo a local edit, or a refill
 //	held        a change waits for a large value without room                room, or SkipWithoutRoom
 //	failing     the source, the journal or the whole disk cannot be used     a retry after at most 30 s
 //	halted      the directory is not the one that the mirror wrote to        the directory coming back, or Reset
@@ -71,7 +71,7 @@
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
 // claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value. unfilled.go
-// removes a new directory that has no values.
+// removes a new directory that has no values. housekeeping.go has the rule for steps that nobody has asked for.
 //
 // # Parts
 //
@@ -98,15 +98,17 @@
 //	directory    step.Directory; composition is step.Composer            step.go
 //	delayer      has a change wait for large values on their way         incoming*.go
 //	checker      has the check judge a change                            checker*.go
-//	editGuard    decides which local edits stay                          edits*.go
+//	editGuard    decides which local edits stay                          edits.go
 //	keeper       saves the files of others before they are replaced      replaced.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go
+//	pruner       decides which emptied subdirectories stay               remove_dirs.go
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
 //	lookout      probes after forced steps; it outlasts the session      probe_forced.go
 //	restorer     saves the files before a trial, and puts them back      restore.go
 //	rollback     decides whether a change on trial stays                 rollback.go
 //	applier      carries out the plan of a step                          apply.go
+//	refillGuard  decides whether an emptied directory stays empty        refill_guard.go
 //
 // The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
 // and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
@@ -197,6 +199,7 @@ type runState struct {
 	settings *settingsTrial // nil: they are not on trial
 	lookout  *lookout       // nil: there is no probe, or Run does not run
 	lost     lostFiles
+	hadRoot  bool // a session of this run has opened the directory
 	commands commandLog
 	yields   int // probes in a row that gave way to a later change
 }
@@ -301,6 +304,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		}
 	}
 	done := m.o.ran(j)
+	m.hadRoot = false
 	m.settings = m.findSettingsTrial()
 	defer m.settings.close()
 	m.begin(j)

@@ -92,9 +92,10 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings}
+	prunes := &pruner{site: at, placer: s.placer, checker: checks}
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
-		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer,
+		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer, pruner: prunes,
 		prober: &prober{
 			site: at, ledger: s.ledger, commands: s.commands, backlog: s.backlog, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields,
 		},
@@ -106,8 +107,9 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.applier = &applier{
 		site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps, stepper: s.stepper, checker: checks,
 		loader: s.loader, restorer: s.restorer, rollback: s.rollback, settings: settings, changing: s.arrivals.changing,
-		edits: s.edits, lookout: s.lookout,
+		edits: s.edits, lookout: s.lookout, pruner: prunes,
 	}
+	s.refill = &refillGuard{site: at, stepper: s.stepper, commands: s.commands, board: m.board, try: s.applier.dryRun}
 	target.apply = s.applier.applyStep
 	return s
 }

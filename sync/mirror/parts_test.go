@@ -168,7 +168,8 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 	})
 	stepper := step.New(step.Options{Journal: b.at.j, Gate: step.NewGate(nil)})
 	rb := &rollback{
-		site: b.at, ledger: b.ledger, commands: run, stepper: stepper,
+		pruner: &pruner{placer: &placer{}},
+		site:   b.at, ledger: b.ledger, commands: run, stepper: stepper,
 		loader:   &loader{site: b.at, commands: run, backlog: &backlog{site: b.at, arrivals: &arrivals{}, stepper: stepper}},
 		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at}},
 	}

@@ -27,6 +27,8 @@ type placer struct {
 	settler  *settler
 	keeper   *keeper
 	settings *settingsTrial
+
+	unjudged []string // directories that may go, see dropDirs
 }
 
 // apply carries out a plan piece by piece. It records paths that fail; an error that it returns concerns all of them.

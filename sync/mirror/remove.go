@@ -40,7 +40,7 @@ func (pl *placer) removeFiles(remove, forget []plan.Item) error {
 	for _, i := range forget {
 		gone(i)
 	}
-	pl.removeDirs(pl.idleAbove(paths), &o)
+	pl.dropDirs(pl.idleAbove(paths), pl.desired.IsFile, &o)
 	if err := pl.dir.files().Sync(); err != nil {
 		return err
 	}
@@ -68,7 +68,12 @@ func (pl *placer) removeIdleDirs(never []string) error {
 		return nil
 	}
 	var o journal.Outcome
-	pl.removeDirs(idle, &o)
+	pl.dropDirs(idle, pl.desired.IsFile, &o)
+	return pl.recordUnmade(o)
+}
+
+// recordUnmade records an outcome that has only directories.
+func (pl *placer) recordUnmade(o journal.Outcome) error {
 	if len(o.Unmade) == 0 {
 		return nil
 	}

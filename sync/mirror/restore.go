@@ -166,7 +166,8 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 		}
 	}
 	var o journal.Outcome
-	rs.placer.removeDirs(idle, &o)
+	returns := layout.NewSet(kept...)
+	rs.placer.dropDirs(idle, func(path string) bool { return returns[path] }, &o)
 	if err := rs.makeOldDirs(kept); err != nil {
 		return err
 	}

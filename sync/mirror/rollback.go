@@ -31,6 +31,7 @@ type rollback struct {
 	loader      *loader
 	prober      *prober
 	restorer    *restorer
+	pruner      *pruner
 	beforeProbe func() // is called before the probe judges a change
 
 	edited []plan.Item // as of the last plan, see plan.Plan.Edited
@@ -166,6 +167,9 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		return err
 	}
 	if err := rb.restorer.takeBack(trial); err != nil {
+		return err
+	}
+	if err := rb.pruner.prune(ctx); err != nil {
 		return err
 	}
 	if left := rb.j.Left(slices.Values(paths)); len(left) > 0 {

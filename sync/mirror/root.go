@@ -116,7 +116,7 @@ func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
 // Delayed says that a change would wait for a large value.
-func (m *Mirror) openRoot(j *journal.Journal, owner ids, delayed bool) (*rootdir.Root, error) {
+func (m *Mirror) openRoot(j *journal.Journal, use purpose, owner ids, delayed bool) (*rootdir.Root, error) {
 	if err := m.leaveFormerPrefix(j); err != nil {
 		return nil, err
 	}
@@ -132,6 +132,9 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids, delayed bool) (*rootdir
 		}
 		if !asked {
 			m.lost.remember(&m.o, j)
+		}
+		if err := m.noteLoss(use); err != nil {
+			return nil, err
 		}
 		if err := startOver(); err != nil {
 			return nil, err

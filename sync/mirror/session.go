@@ -56,6 +56,7 @@ type session struct {
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
 	edits       *editGuard
+	refill      *refillGuard
 	keeper      *keeper
 	placer      *placer
 	loader      *loader
@@ -95,10 +96,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if err != nil {
 		return nil, "", err
 	}
-	root, err := m.openRoot(j, s.owner.numbers(), delayed)
+	root, err := m.openRoot(j, use, s.owner.numbers(), delayed)
 	if err != nil {
 		return nil, "", err
 	}
+	m.hadRoot = true
 	s.dir.attach(root, s.owner.numbers(), m.verified)
 	if j.Summary().Header.ID == "" {
 		err = s.begin(unused && !root.TakeOver)
@@ -113,7 +115,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,
-		func() error { return s.stepper.BeginFill(ctx) },
+		func() error { return s.refill.begin(ctx) },
 	} {
 		if err == nil {
 			err = next()
@@ -220,6 +222,9 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
+	if err := s.refill.beginPass(ctx); err != nil {
+		return err
+	}
 	all := s.todo.countMarked()
 	s.board.set(func(st *Status) {
 		st.Pending = all
@@ -241,7 +246,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 			err = s.settle(ctx, &p)
 		}
 		if err == nil {
-			more, err = s.stepper.Advance(ctx, p)
+			more, err = s.refill.advance(ctx, p)
 		}
 		if err != nil {
 			return err
@@ -252,7 +257,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 			s.stepper.SourceMoved()
 		}
 	}
-	s.edits.endPass()
+	s.edits.endPass(s.refill.endPass())
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (s *session) reasons() map[string]string {
 // onlyEditsStay reports whether there are reasons, and all of them are edits that wait for a confirmation.
 func onlyEditsStay(reasons map[string]string) bool {
 	for _, why := range reasons {
-		if why != whyEditStays {
+		if why != whyEditStays && why != whyNoRefill {
 			return false
 		}
 	}

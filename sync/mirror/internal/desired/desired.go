@@ -139,5 +139,8 @@ func (w *State) At(rel string) (plan.Desired, bool) {
 	return f, ok && w.below[rel] == 0
 }
 
+// IsFile reports whether a file is wanted at the relative path.
+func (w *State) IsFile(rel string) bool { return w.Has(rel) && !w.IsDir(rel) }
+
 // IsDir reports whether files are wanted below the relative path.
 func (w *State) IsDir(rel string) bool { return w.below[rel] > 0 }

@@ -23,7 +23,7 @@ const (
 
 // MayDelay reports whether the next plan can wait. One that brings back a last good state cannot.
 func (s *Stepper) MayDelay() bool {
-	return !s.now.Pinned && s.o.Journal.Summary().Fill != journal.Refill
+	return !s.now.Pinned && (s.skipsRefill || s.o.Journal.Summary().Fill != journal.Refill)
 }
 
 // SetDelay sets the delay of the next plan.

@@ -163,7 +163,7 @@ func (s *Stepper) endFill() (again bool, err error) {
 	case s.tried.stopped && s.mayGoBack:
 		s.o.Gate.refillRefused = true
 		return true, nil
-	case s.tried.stopped && (s.now.Pinned || s.now.Unsure):
+	case s.tried.stopped && (s.now.Pinned || s.now.Unsure || s.skipsRefill):
 		return false, nil
 	}
 	s.o.Gate.refillRefused = false

@@ -12,7 +12,7 @@
 //
 // A step includes the duties, and a change includes what is exempt. Duties lead to a state that is known to be good, or remove what must not stay on any
 // disk. No command can refuse them, nor a change that an operator accepted, nor a refill with the last good state. Such steps are
-// forced. Only the undo of a local edit may be left out of one, which Directory.Apply decides.
+// forced. Only the undo of a local edit may be left out of one, which Directory.Apply decides; for a refill, see SkipRefill.
 //
 // A Stepper decides, and keeps its decisions in the journal. It reaches source and disk only through Directory, and blocks as that
 // does. One goroutine uses it; the Gate is safe for concurrent use.
@@ -103,8 +103,9 @@ type Stepper struct {
 	retry   bool   // this pass tries again what failed for a cause outside the files
 	refusal string // why the last step was refused; empty: it was not
 
-	fills     bool // the next step is the first fill, and waits for no turn
-	mayGoBack bool // the journal has a last good state, which is taken if a newer one is refused
+	fills       bool // the next step is the first fill, and waits for no turn
+	mayGoBack   bool // the journal has a last good state, which is taken if a newer one is refused
+	skipsRefill bool // see SkipRefill
 
 	delay Delay // of the last plan
 	split bool  // a rollout hides a part of the change in the last plan
