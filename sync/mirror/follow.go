@@ -162,6 +162,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:
+		case <-s.lastFiles.timeIsUp():
 		case <-look:
 			if s.delayer.isUnchanged(ctx) {
 				look = s.delayer.nextLook()

@@ -102,6 +102,7 @@
 //	keeper       saves the files of others before they are replaced      replaced.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go
 //	pruner       decides which emptied subdirectories stay               remove_dirs.go
+//	lastFiles    makes the hold of the last files a lasting one          remove_last.go
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
 //	lookout      probes after forced steps; it outlasts the session      probe_forced.go

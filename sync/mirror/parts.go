@@ -85,6 +85,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 		s.delayer.source, _ = m.src.(Receiver)
 	}
 	s.backlog.stepper = s.stepper
+	s.lastFiles = &lastFiles{site: at, isVoid: s.stepper.IsVoid, lacks: s.delayer.lacks}
 
 	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings

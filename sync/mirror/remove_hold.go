@@ -75,6 +75,7 @@ func (r *series) note(p *plan.Plan, files int, confirmed layout.Set) {
 func (s *session) hold(p *plan.Plan) error {
 	n := journal.Record{Freed: p.Freed}
 	s.todo.hold(p)
+	s.lastFiles.note(p.Emptied)
 	for _, i := range p.Held {
 		if !i.Base.Held {
 			n.Held = append(n.Held, i.Path)

@@ -52,6 +52,7 @@ type session struct {
 	commands    *commands
 	stepper     *step.Stepper
 	delayer     *delayer
+	lastFiles   *lastFiles
 	conflicts   *conflicts
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
@@ -333,10 +334,13 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 
 // plan looks at every dirty path. Those that cannot be looked at are failing.
 func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, error) {
+	if err := s.lastFiles.beforePlan(ctx); err != nil {
+		return plan.Plan{}, err
+	}
 	for p := range confirmed {
 		s.todo.mark(p)
 	}
-	for _, i := range s.todo.found().emptied { // a new file ends that
+	for _, i := range s.todo.found().emptied { // a new file may end that
 		s.todo.mark(i.Path)
 	}
 	if s.guarded { // a change is all that is pending

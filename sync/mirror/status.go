@@ -28,7 +28,7 @@ func (s *session) result() error {
 	if len(found.held) > 0 {
 		err = fmt.Errorf("mirror %s: %w: %d", s.o.title(), ErrHeld, len(found.held))
 	}
-	if len(found.emptied) > 0 {
+	if len(found.emptied) > 0 || (err != nil && len(found.held) == s.j.FileCount()) {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
 	}
 	if left := s.j.Left(maps.Keys(found.failing)); len(left) > 0 {

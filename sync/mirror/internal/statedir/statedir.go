@@ -2,6 +2,7 @@
 //
 //	NAME.journal             see package journal
 //	NAME.edits               local edits that stay
+//	NAME.emptied             until when a new file ends the hold of the last files
 //	NAME.unprobed            the probe has yet to succeed after a forced step
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month

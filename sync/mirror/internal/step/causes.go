@@ -54,6 +54,9 @@ func (s *Stepper) WhyForced(i plan.Item) string {
 	return "an operator confirmed the change"
 }
 
+// IsVoid reports whether the last plan has found that the version of a file has expired or was revoked.
+func (s *Stepper) IsVoid(path string) bool { return s.causes[path].void() }
+
 // Explain tells an item what FindCauses has found about it. The item has its Desired and its Base.
 func (s *Stepper) Explain(i *plan.Item) {
 	c := s.causes[i.Path]
