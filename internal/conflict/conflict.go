@@ -76,10 +76,19 @@ func (c *Conflict) Message(self string) string {
 
 // Hint says how to get the loser back.
 func (c *Conflict) Hint() string {
-	get := fmt.Sprintf("syncagent get %s %s", shell.Quote(c.Path), shell.Quote(c.Other.String()))
 	switch {
 	case c.Kind == RemovalToEdit:
 		return "if the file should go, remove it again"
+	case c.OwnLost, c.Elsewhere: // the store of this host has no version to restore
+		return c.whereabouts()
+	}
+	return fmt.Sprintf("`syncagent restore %s %s` brings it back; %s", shell.Quote(c.Path), shell.Quote(c.Other.String()), c.whereabouts())
+}
+
+// whereabouts says where a lost edit can be read.
+func (c *Conflict) whereabouts() string {
+	get := fmt.Sprintf("syncagent get %s %s", shell.Quote(c.Path), shell.Quote(c.Other.String()))
+	switch {
 	case c.Copy != "":
 		return "the lost edit was copied beside the file: syncagent get " + shell.Quote(c.Copy)
 	case c.Kept != "":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"path/filepath"
 
 	"syncagent/crdtstore/record"
@@ -56,8 +57,8 @@ func (r *rescuer) saveVersion(ctx context.Context, c *conflict.Conflict) error {
 			r.o.Log.Warn("a conflict copy cannot be published, the edit is kept on this host", "dir", r.o.Dir, "path", c.Path, "error", err)
 		}
 	}
-	_, err := r.fetcher.fetch(ctx, loser, func(_ plan.Item, _ File, content io.Reader) error {
-		r.keep(c, content)
+	_, err := r.fetcher.fetch(ctx, loser, func(_ plan.Item, f File, content io.Reader) error {
+		r.keep(c, content, r.o.desiredOf(f).Mode)
 		return nil
 	})
 	return err
@@ -120,11 +121,12 @@ func (r *rescuer) keepFile(c *conflict.Conflict, i plan.Item) {
 		return // it has been edited again, and is not replaced
 	}
 	defer content.Close() //nolint:errcheck // read only
-	r.keep(c, content)
+	r.keep(c, content, i.OnDisk.Mode)
 }
 
-// keep writes a loser into the state directory. If that fails, the report leads to the history instead.
-func (r *rescuer) keep(c *conflict.Conflict, content io.Reader) {
+// keep writes a loser into the state directory. If that fails, the report leads to the history instead. The file has the
+// loser's mode, so that it can be copied back; its directory is private.
+func (r *rescuer) keep(c *conflict.Conflict, content io.Reader, mode fs.FileMode) {
 	rel := r.desired.Relative(c.Path)
 	err := r.openKept(rel)
 	if err == nil {
@@ -133,6 +135,9 @@ func (r *rescuer) keep(c *conflict.Conflict, content io.Reader) {
 	if err != nil {
 		r.o.Log.Warn("an edit that lost a conflict cannot be kept as a file", "dir", r.o.Dir, "path", c.Path, "error", err)
 		return
+	}
+	if err := r.kept.Chmod(rel, mode.Perm()); err != nil {
+		r.o.Log.Warn("an edit that lost a conflict is kept without its mode", "dir", r.o.Dir, "path", c.Path, "error", err)
 	}
 	r.paths[rel] = true
 	c.Kept = filepath.Join(r.state.Path(r.name), rel)

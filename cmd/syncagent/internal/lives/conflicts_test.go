@@ -120,6 +120,33 @@ conflict at /app/back: a removal on ann\S* lost to an edit on bob.*\n.*$`).FindS
 	})
 }
 
+func TestConflictReportLeadsToTheFileAsItWas(t *testing.T) {
+	withWriters(t, func(w *writers) {
+		w.do(w.ann, "put /app/stays 0", "put /app/key 0")
+		w.agree(w.ann, w.bob)
+		w.bob.run("peers", "pause")
+		w.do(w.ann, "put /app/file a", "put /app/key a --mode 0640")
+		w.do(w.bob, "rm /app/file", "rm /app/key")
+		reports := w.meet()
+		for name, mode := range map[string]os.FileMode{"file": 0o644, "key": 0o640} {
+			found := regexp.MustCompile("`syncagent (restore /app/" + name + " .*)`.* 30 days in (.*)").FindStringSubmatch(reports)
+			if found == nil {
+				w.t.Fatalf("the reports are\n%s", reports)
+			}
+			w.do(w.bob, found[1])
+			time.Sleep(time.Minute)
+			for _, file := range []string{found[2], filepath.Join(w.ann.dir, "out", name)} {
+				if info, err := os.Stat(file); err != nil || info.Mode() != mode {
+					w.t.Errorf("%s lacks the mode %v: %v, %v", file, mode, info, err)
+				}
+			}
+		}
+		if status := w.bob.run("status").stdout; strings.Contains(status, "there before") {
+			w.t.Errorf("lost edits are taken for replaced files:\n%s", status)
+		}
+	})
+}
+
 func TestConflictCopyOfATemporaryValueExpires(t *testing.T) {
 	withWriters(t, func(w *writers) {
 		w.bob.run("peers", "pause")

@@ -140,17 +140,15 @@ func HasLosers(entry string) bool {
 	return !stampOf(stamp).IsZero()
 }
 
-// NewestReplaced returns the path of the newest directory of replaced files or losers; "" if there is none, or that cannot be found out.
+// NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
 func (s State) NewestReplaced() (path string) {
 	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
 		entries, err := dir.Entries()
 		var newest time.Time
-		for _, middle := range []string{replacedMiddle, losersMiddle} {
-			for _, e := range entries {
-				if stamp, ok := strings.CutPrefix(e.Name(), s.Name(middle)); ok && stampOf(stamp).After(newest) {
-					newest = stampOf(stamp)
-					path = s.Path(e.Name())
-				}
+		for _, e := range entries {
+			if stamp, ok := strings.CutPrefix(e.Name(), s.Name(replacedMiddle)); ok && stampOf(stamp).After(newest) {
+				newest = stampOf(stamp)
+				path = s.Path(e.Name())
 			}
 		}
 		return err
