@@ -44,6 +44,12 @@ func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.
 
 // Confirm implements fleet.Mirrors.
 func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+	return s.Grant(ctx, &apiv1.ConfirmMirrorRequest{Name: title, AllHosts: mayWrite != nil}, mayWrite)
+}
+
+// Grant implements fleet.Granter.
+func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+	title := request.GetName()
 	if s.services.confirmEnd(title) {
 		return &apiv1.ConfirmMirrorResponse{}, nil
 	}
@@ -51,14 +57,26 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 	if err != nil {
 		return nil, err
 	}
-	r := &apiv1.ConfirmMirrorResponse{}
+	now, err := one.holds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	granted := holds(now.GetHolds()).grantedBy(request)
+	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && granted.needYes()}
+	if r.GetNeedsYes() {
+		return r, nil
+	}
 	var due dueDeletes
 	if mayWrite != nil { // first, so that nothing is removed if it is denied
 		list, err := one.do(ctx, &apiv1.MirrorCommand{ListHeld: true})
 		if err != nil {
 			return nil, err
 		}
-		n, err := confirmForAll(ctx, s.o.Store, list.GetHeld(), one.waiting(), mayWrite)
+		change := plannedPaths(one.waiting())
+		if granted.has(apiv1.MirrorHold_KIND_ON_TRIAL, apiv1.MirrorHold_KIND_REFUSED) { // a refused change may be on trial again
+			change = append(change, now.GetOnTrial()...)
+		}
+		n, err := confirmForAll(ctx, s.o.Store, list.GetHeld(), change, mayWrite)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +89,11 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
 	r.Removals, r.Changes, r.Released = done.GetRemovals(), done.GetChanges(), done.GetReleased()
 	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetReleased()+r.GetAllHosts() == 0 {
-		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
+		nothing := &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
+		if len(now.GetOnTrial()) > 0 && !request.GetAllHosts() {
+			nothing.Hint = "a change is on trial there: wait for its verdict, or force it on every host with --all-hosts"
+		}
+		err = nothing
 	}
 	if err == nil {
 		var deleted int64
@@ -159,6 +181,7 @@ func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
 // controlled is a mirror that takes commands: one of the configuration, or one in a process of its own.
 type controlled interface {
 	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
+	holds(ctx context.Context) (*apiv1.MirrorHolds, error)
 	waiting() []mirror.Planned // for other hosts, or refused
 	direction() string         // its mode
 }
@@ -169,12 +192,14 @@ func (one *Mirror) waiting() []mirror.Planned {
 	return one.valuesOf(append(one.Waiting(), one.Refused()...))
 }
 
-// do carries out a command.
+// do carries out a command. What a confirmation grants must match holds.grantedBy.
 func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.MirrorResult, err error) {
 	r = &apiv1.MirrorResult{Id: c.GetId()}
 	switch {
 	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
 		r.Held = one.Held()
+	case c.GetListHolds():
+		r.Holds, err = one.holds(ctx)
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
 	case c.GetConfirm():
@@ -240,10 +265,13 @@ const confirmedPerWrite = 250
 // confirmForAll tells all hosts that somebody wants paths gone that were deleted, so that their mirrors do not hold them, and that
 // values which wait for other hosts may go live everywhere. It returns the number of paths, without removals of those that the store
 // still shows: see dueDeletes.
-func confirmForAll(ctx context.Context, store staging.Store, held []string, waiting []mirror.Planned, mayWrite func(string) bool) (confirmed int, err error) {
+func confirmForAll(ctx context.Context, store staging.Store, held, waiting []string, mayWrite func(string) bool) (confirmed int, err error) {
 	paths, waits := held, map[string]bool{}
 	for _, p := range waiting {
-		paths, waits[p.Path] = append(paths, p.Path), true
+		if !waits[p] {
+			paths = append(paths, p)
+			waits[p] = true
+		}
 	}
 	if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
 		return 0, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)

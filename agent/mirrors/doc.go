@@ -45,7 +45,8 @@
 //	               services_single.go lets a single file answer only for its value
 //	pauses.go      remembers how far a paused mirror had come
 //	prepare.go     answers what a mirror must know before it reads, such as whether the store has caught up (catchup.go)
-//	control.go     serves status and the commands of operators; control_deletes.go confirms a publisher's removals for all hosts
+//	control.go     serves status and the commands of operators; control_deletes.go confirms a publisher's removals for all hosts,
+//	               and control_holds.go lists what a confirmation grants
 //	conflicts*.go  hands the conflicts of mode both to the mirrors, and reports those whose losers they have saved
 //	progress.go    answers --wait; hurry.go passes on that somebody waits
 //	alarms.go      derives alarms from states; overdue*.go adds those about waits and rollouts that do not end

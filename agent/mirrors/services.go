@@ -59,6 +59,7 @@ type service struct {
 	serviceInfo
 	state                // without its gate
 	gate       *waveGate // nil: its changes do not wait for other hosts
+	stopped    bool      // its last turn said that another host has stopped its change
 	slot       *commandSlot
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity
@@ -176,7 +177,7 @@ func (s *services) running(name string) (controlled, []string) {
 	if one == nil {
 		return nil, names
 	}
-	return runningService{one.slot, one.changes, one.Mode}, nil
+	return runningService{one.slot, one.state, one.stopped, one.Mode}, nil
 }
 
 // confirmEnd has the agent forget a service that does not run, and others with that directory that do not.

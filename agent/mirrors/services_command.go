@@ -89,12 +89,13 @@ func (s *commandSlot) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.Mi
 // runningService is a service that takes commands, as its last report described it.
 type runningService struct {
 	*commandSlot
-	lacks changes
-	mode  string
+	last    state
+	stopped bool // see service
+	mode    string
 }
 
 func (r runningService) direction() string { return r.mode }
 
 func (r runningService) waiting() []mirror.Planned {
-	return slices.Concat(r.lacks.waiting, r.lacks.refused)
+	return slices.Concat(r.last.waiting, r.last.refused)
 }

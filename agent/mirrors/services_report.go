@@ -54,6 +54,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	one.stopped = turn.GetHeld()
 	answer := &apiv1.ReportMirrorResponse{
 		Questions: one.questionsNow(), Command: one.slot.next(), Turn: turn, TurnAside: turnAside, Revision: reportRevision,
 	}

@@ -224,6 +224,9 @@ func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.
 	answer, err := a.set.Report(ctx, proto.CloneOf(r.Msg))
 	if err == nil && a.earlier {
 		answer.Revision = verdictRevision - 1
+		if c := answer.GetCommand(); c.GetListHolds() {
+			answer.Command = &apiv1.MirrorCommand{Id: c.GetId()}
+		}
 	}
 	return kv.Respond(answer, err)
 }

@@ -161,8 +161,13 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	if one.template == nil || len(change) == 0 {
 		return change
 	}
+	return one.valuesSince(one.TextInPlace())
+}
+
+// valuesSince returns the values of a template that have changed since one of its texts, without those that are set aside.
+func (one *Mirror) valuesSince(text mirror.GoodText) []mirror.Planned {
 	stopped := one.IsStopped()
-	return slices.DeleteFunc(one.template.SinceInPlace(one.TextInPlace()), func(p mirror.Planned) bool {
+	return slices.DeleteFunc(one.template.SinceInPlace(text), func(p mirror.Planned) bool {
 		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
 		leaves := stopped && p.Version.IsZero() && one.IsLeaving(p.Path)
 		return mayBeSetAside || leaves || one.IsAside(p.Path)

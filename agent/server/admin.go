@@ -78,6 +78,9 @@ func (s *service) ConfirmMirror(ctx context.Context, r *connect.Request[apiv1.Co
 		caller, rights := access.CallerOf(ctx), s.Store.Policy()
 		mayWrite = func(path string) bool { return rights != nil && caller.MayWrite(rights, path) }
 	}
+	if granter, ok := s.Mirrors.(fleet.Granter); ok {
+		return kv.Respond(granter.Grant(ctx, r.Msg, mayWrite))
+	}
 	return kv.Respond(s.Mirrors.Confirm(ctx, r.Msg.GetName(), mayWrite))
 }
 

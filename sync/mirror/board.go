@@ -79,6 +79,13 @@ func (b *board) fault(path string) (f pathFault, state State, unchecked bool) {
 	return b.faults[path], b.status.State, b.status.Unchecked != ""
 }
 
+// postRemovals names the held removals before their pass has ended.
+func (b *board) postRemovals(held layout.Set) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.held = held
+}
+
 func (b *board) heldRemovals() layout.Set {
 	b.mu.Lock()
 	defer b.mu.Unlock()

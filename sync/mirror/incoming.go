@@ -156,9 +156,9 @@ func (d *delayer) afterPass() {
 		d.wait.since = time.Now()
 	}
 	if d.delay() == step.LongDelay {
-		d.releases.offer(d.awaited.values, len(d.stepper.Standing().Delayed))
+		d.releases.offer(d.awaited.values, d.stepper.Standing().Delayed)
 	} else {
-		d.releases.offer(nil, 0)
+		d.releases.offer(nil, nil)
 	}
 }
 

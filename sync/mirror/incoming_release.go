@@ -29,7 +29,7 @@ type releases struct {
 	loaded   bool
 	versions []record.Version // the oldest release first
 	awaited  []Incoming       // after the last pass
-	waiting  int              // paths that wait for them
+	waiting  []string         // paths that wait for them; replaced, never changed
 }
 
 // SkipWithoutRoom has the mirror go on without the large values for which its source has no room at this moment. Check and waves still
@@ -46,11 +46,17 @@ func (m *Mirror) SkipWithoutRoom() int {
 }
 
 // offer sets what confirm releases.
-func (r *releases) offer(awaited []Incoming, waiting int) {
+func (r *releases) offer(awaited []Incoming, waiting []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.awaited = awaited
 	r.waiting = waiting
+}
+
+func (r *releases) waitingPaths() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.waiting
 }
 
 func (r *releases) has(state statedir.State, v record.Version) bool {
@@ -67,7 +73,7 @@ func (r *releases) has(state statedir.State, v record.Version) bool {
 func (r *releases) confirm(state statedir.State) (paths int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.waiting == 0 {
+	if len(r.waiting) == 0 {
 		return 0, nil
 	}
 	for _, v := range r.awaited {
@@ -75,7 +81,7 @@ func (r *releases) confirm(state statedir.State) (paths int, err error) {
 	}
 	r.awaited = nil
 	r.versions = r.versions[max(0, len(r.versions)-maxReleased):]
-	return r.waiting, state.With(func(dir fsys.Dir) error { return r.save(dir, state.Name(releasedFile)) })
+	return len(r.waiting), state.With(func(dir fsys.Dir) error { return r.save(dir, state.Name(releasedFile)) })
 }
 
 // load leaves out a line that a crash has torn.

@@ -76,6 +76,9 @@ func (s *session) hold(p *plan.Plan) error {
 	n := journal.Record{Freed: p.Freed}
 	s.todo.hold(p)
 	s.lastFiles.note(p.Emptied)
+	if s.guarded { // a confirmation during the trial of this plan must know of them
+		s.board.postRemovals(s.todo.removals())
+	}
 	for _, i := range p.Held {
 		if !i.Base.Held {
 			n.Held = append(n.Held, i.Path)

@@ -202,11 +202,7 @@ func (s *session) report(void string) {
 	if now.FillHeld == "" && delay != step.BriefDelay {
 		s.board.markFilled()
 	}
-	removals := maps.Clone(found.held)
-	for p := range found.retained {
-		removals[p] = true
-	}
-	s.board.post(faults, removals, func(st *Status) {
+	s.board.post(faults, found.removals(), func(st *Status) {
 		if why != "" && why != st.LastError {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}

@@ -57,6 +57,15 @@ func (f *findings) noteLostOwner(path, why string)        { f.lostOwners[path] =
 func (f *findings) forgetLostOwner(path string)           { delete(f.lostOwners, path) }
 func (f *findings) forgetDrift()                          { clear(f.drifted) }
 
+// removals returns a new set of the paths whose removal waits for a confirmation.
+func (f *findings) removals() layout.Set {
+	removals := maps.Clone(f.held)
+	for p := range f.retained {
+		removals[p] = true
+	}
+	return removals
+}
+
 // forgetLostAttributes ends the notes about a file that is written again.
 func (f *findings) forgetLostAttributes(path string) {
 	delete(f.lostAttributes, path)

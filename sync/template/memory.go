@@ -211,8 +211,15 @@ func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.V
 func (s *Source) Accept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.accepted = errors.Is(s.last.err, errHeld) || errors.Is(s.last.failure(), errHeld)
+	s.accepted = s.last.isHeld()
 	return s.accepted
+}
+
+// IsHeld reports what Accept would, and changes nothing.
+func (s *Source) IsHeld() bool { return s.latest().isHeld() }
+
+func (r *rendering) isHeld() bool {
+	return errors.Is(r.err, errHeld) || errors.Is(r.failure(), errHeld)
 }
 
 // MemoryFile returns the name for Options.Memory in a directory that the files of several templates share.

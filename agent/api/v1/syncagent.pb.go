@@ -602,6 +602,85 @@ func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45, 0}
 }
 
+type MirrorHold_Kind int32
+
+const (
+	MirrorHold_KIND_UNSPECIFIED MirrorHold_Kind = 0
+	// Files to remove, or paths to delete.
+	MirrorHold_KIND_REMOVALS MirrorHold_Kind = 1
+	// A change that waits for its turn.
+	MirrorHold_KIND_WAITING MirrorHold_Kind = 2
+	// A change that this host has refused.
+	MirrorHold_KIND_REFUSED MirrorHold_Kind = 3
+	// A change that another host has stopped.
+	MirrorHold_KIND_STOPPED MirrorHold_Kind = 4
+	// A change that the commands of this host judge at this moment. Only all_hosts forces it.
+	MirrorHold_KIND_ON_TRIAL MirrorHold_Kind = 5
+	// Local edits that stay because of the check.
+	MirrorHold_KIND_EDITS MirrorHold_Kind = 6
+	// Files that wait for a large one, for which there is no room.
+	MirrorHold_KIND_NO_ROOM MirrorHold_Kind = 7
+	// Values that stay in a template after their expiry.
+	MirrorHold_KIND_EXPIRED MirrorHold_Kind = 8
+	// A template that is empty, or lacks values that nobody has deleted.
+	MirrorHold_KIND_TEMPLATE MirrorHold_Kind = 9
+)
+
+// Enum value maps for MirrorHold_Kind.
+var (
+	MirrorHold_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_REMOVALS",
+		2: "KIND_WAITING",
+		3: "KIND_REFUSED",
+		4: "KIND_STOPPED",
+		5: "KIND_ON_TRIAL",
+		6: "KIND_EDITS",
+		7: "KIND_NO_ROOM",
+		8: "KIND_EXPIRED",
+		9: "KIND_TEMPLATE",
+	}
+	MirrorHold_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_REMOVALS":    1,
+		"KIND_WAITING":     2,
+		"KIND_REFUSED":     3,
+		"KIND_STOPPED":     4,
+		"KIND_ON_TRIAL":    5,
+		"KIND_EDITS":       6,
+		"KIND_NO_ROOM":     7,
+		"KIND_EXPIRED":     8,
+		"KIND_TEMPLATE":    9,
+	}
+)
+
+func (x MirrorHold_Kind) Enum() *MirrorHold_Kind {
+	p := new(MirrorHold_Kind)
+	*p = x
+	return p
+}
+
+func (x MirrorHold_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorHold_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
+}
+
+func (MirrorHold_Kind) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
+}
+
+func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorHold_Kind.Descriptor instead.
+func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56, 0}
+}
+
 type WaveAnswer_Kind int32
 
 const (
@@ -645,11 +724,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[11].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[11]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -658,7 +737,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -5039,7 +5118,12 @@ type ConfirmMirrorRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Also for the mirrors of all other hosts, if they hold removals of the same paths by the same deletes. It takes the right to
 	// write the paths.
-	AllHosts      bool `protobuf:"varint,2,opt,name=all_hosts,json=allHosts,proto3" json:"all_hosts,omitempty"`
+	AllHosts bool `protobuf:"varint,2,opt,name=all_hosts,json=allHosts,proto3" json:"all_hosts,omitempty"`
+	// Grant nothing, and answer with needs_yes, if a change that is refused, stopped or on trial would be forced together with
+	// something else. Agents before 0.5.0 refuse this field and the next.
+	Ask bool `protobuf:"varint,3,opt,name=ask,proto3" json:"ask,omitempty"`
+	// Grant all of that. A request with neither field does so too, but forces a change on trial only if nothing else is held.
+	Yes           bool `protobuf:"varint,4,opt,name=yes,proto3" json:"yes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5088,6 +5172,83 @@ func (x *ConfirmMirrorRequest) GetAllHosts() bool {
 	return false
 }
 
+func (x *ConfirmMirrorRequest) GetAsk() bool {
+	if x != nil {
+		return x.Ask
+	}
+	return false
+}
+
+func (x *ConfirmMirrorRequest) GetYes() bool {
+	if x != nil {
+		return x.Yes
+	}
+	return false
+}
+
+// MirrorHold is one thing that a mirror holds back, and that a confirmation grants.
+type MirrorHold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  MirrorHold_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.MirrorHold_Kind" json:"kind,omitempty"`
+	// Of its paths. 0: not known.
+	Count int64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	// The first 20 of them. The file of a template is named by its destination.
+	Paths         []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorHold) Reset() {
+	*x = MirrorHold{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorHold) ProtoMessage() {}
+
+func (x *MirrorHold) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
+func (*MirrorHold) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *MirrorHold) GetKind() MirrorHold_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return MirrorHold_KIND_UNSPECIFIED
+}
+
+func (x *MirrorHold) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *MirrorHold) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 type ConfirmMirrorResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many files are removed.
@@ -5097,14 +5258,18 @@ type ConfirmMirrorResponse struct {
 	// How many files change that waited for other hosts.
 	Changes int64 `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
 	// How many values leave a template that had stayed after their expiry.
-	Released      int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
+	Released int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
+	// What was granted, or with needs_yes, what would be. A service before 0.5.0 does not tell all of it.
+	Holds []*MirrorHold `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
+	// To ask: nothing was granted.
+	NeedsYes      bool `protobuf:"varint,5,opt,name=needs_yes,json=needsYes,proto3" json:"needs_yes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5281,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5294,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -5160,6 +5325,20 @@ func (x *ConfirmMirrorResponse) GetReleased() int64 {
 	return 0
 }
 
+func (x *ConfirmMirrorResponse) GetHolds() []*MirrorHold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *ConfirmMirrorResponse) GetNeedsYes() bool {
+	if x != nil {
+		return x.NeedsYes
+	}
+	return false
+}
+
 type IDRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -5168,7 +5347,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5359,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5372,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 type IDResponse struct {
@@ -5213,7 +5392,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5225,7 +5404,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5417,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *IDResponse) GetName() string {
@@ -5288,7 +5467,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5300,7 +5479,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5313,7 +5492,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -5350,7 +5529,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5541,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5554,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -5428,7 +5607,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +5619,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +5632,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 type ReloadResponse struct {
@@ -5472,7 +5651,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5663,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5676,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -5536,7 +5715,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5548,7 +5727,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5561,7 +5740,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 type ScrubResponse struct {
@@ -5572,7 +5751,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5584,7 +5763,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5597,7 +5776,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type ResetClockRequest struct {
@@ -5608,7 +5787,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5620,7 +5799,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5633,7 +5812,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 type ResetClockResponse struct {
@@ -5650,7 +5829,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5662,7 +5841,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5675,7 +5854,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -5707,7 +5886,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5898,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5911,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 type BackupResponse struct {
@@ -5764,7 +5943,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +5955,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +5968,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -5891,7 +6070,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5903,7 +6082,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5916,7 +6095,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -5969,7 +6148,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6160,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6173,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -6082,7 +6261,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6094,7 +6273,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6107,7 +6286,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -6145,7 +6324,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6336,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6349,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -6214,7 +6393,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6226,7 +6405,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6239,7 +6418,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -6288,7 +6467,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6300,7 +6479,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6313,7 +6492,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -6361,7 +6540,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6373,7 +6552,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6386,7 +6565,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -6407,7 +6586,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6598,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6611,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -6457,7 +6636,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6648,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6661,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 type LogResponse struct {
@@ -6496,7 +6675,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +6687,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +6700,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -6561,7 +6740,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6573,7 +6752,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6586,7 +6765,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -6670,7 +6849,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6861,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6874,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -6756,7 +6935,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6768,7 +6947,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6781,7 +6960,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -6872,7 +7051,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6884,7 +7063,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6897,7 +7076,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -6951,7 +7130,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7142,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7155,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -7026,7 +7205,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7038,7 +7217,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7051,7 +7230,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -7080,7 +7259,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7092,7 +7271,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7105,7 +7284,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -7138,7 +7317,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7150,7 +7329,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7163,7 +7342,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -7207,7 +7386,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7219,7 +7398,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7232,7 +7411,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -7278,7 +7457,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7290,7 +7469,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7303,7 +7482,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PathChange) GetPath() string {
@@ -7367,7 +7546,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7558,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7571,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -7418,7 +7597,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7430,7 +7609,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7443,7 +7622,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -7465,7 +7644,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7477,7 +7656,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7490,7 +7669,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -7521,7 +7700,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7533,7 +7712,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7546,7 +7725,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -7581,7 +7760,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7593,7 +7772,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7606,7 +7785,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -7646,7 +7825,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7658,7 +7837,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7671,7 +7850,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -7751,7 +7930,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7763,7 +7942,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7776,7 +7955,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -7831,7 +8010,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7843,7 +8022,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7856,7 +8035,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -7904,7 +8083,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7916,7 +8095,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7929,7 +8108,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -7964,7 +8143,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8155,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8168,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -8018,7 +8197,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8030,7 +8209,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8043,7 +8222,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -8072,7 +8251,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8263,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8097,7 +8276,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -8123,7 +8302,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8135,7 +8314,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8148,7 +8327,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -8186,7 +8365,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8198,7 +8377,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8211,7 +8390,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Host) GetName() string {
@@ -8347,7 +8526,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8359,7 +8538,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8372,7 +8551,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -8553,7 +8732,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8565,7 +8744,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8578,7 +8757,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -8641,7 +8820,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8653,7 +8832,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8666,7 +8845,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -8766,7 +8945,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8957,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8970,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -8821,7 +9000,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +9012,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8846,7 +9025,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -8891,7 +9070,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +9082,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +9095,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -9027,7 +9206,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9039,7 +9218,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9052,7 +9231,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -9160,7 +9339,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9172,7 +9351,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9185,7 +9364,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -9374,7 +9553,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9386,7 +9565,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9399,7 +9578,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -9498,7 +9677,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9510,7 +9689,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9523,7 +9702,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -9556,7 +9735,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9568,7 +9747,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9581,7 +9760,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -9621,7 +9800,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9633,7 +9812,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9646,7 +9825,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -9694,7 +9873,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9706,7 +9885,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9719,7 +9898,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -9752,7 +9931,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9764,7 +9943,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9777,7 +9956,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Conflict) GetPath() string {
@@ -9853,7 +10032,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9865,7 +10044,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9878,7 +10057,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -9934,7 +10113,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9946,7 +10125,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9959,7 +10138,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -10014,7 +10193,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10026,7 +10205,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10039,7 +10218,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -10105,7 +10284,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10117,7 +10296,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10130,7 +10309,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -10217,15 +10396,17 @@ type MirrorCommand struct {
 	// List the paths whose removal it holds.
 	ListHeld bool `protobuf:"varint,2,opt,name=list_held,json=listHeld,proto3" json:"list_held,omitempty"`
 	// Remove the files that it holds.
-	Confirm       bool                `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	StartAnew     *ResetMirrorRequest `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
+	Confirm   bool                `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	StartAnew *ResetMirrorRequest `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
+	// List all that a confirmation could grant. Mirrors before 0.5.0 send an empty result.
+	ListHolds     bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10237,7 +10418,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10250,7 +10431,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -10281,6 +10462,66 @@ func (x *MirrorCommand) GetStartAnew() *ResetMirrorRequest {
 	return nil
 }
 
+func (x *MirrorCommand) GetListHolds() bool {
+	if x != nil {
+		return x.ListHolds
+	}
+	return false
+}
+
+type MirrorHolds struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Holds []*MirrorHold          `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
+	// The paths of all values that its commands judge at this moment.
+	OnTrial       []string `protobuf:"bytes,2,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorHolds) Reset() {
+	*x = MirrorHolds{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorHolds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorHolds) ProtoMessage() {}
+
+func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
+func (*MirrorHolds) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *MirrorHolds) GetHolds() []*MirrorHold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *MirrorHolds) GetOnTrial() []string {
+	if x != nil {
+		return x.OnTrial
+	}
+	return nil
+}
+
 type MirrorResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in the command.
@@ -10290,6 +10531,8 @@ type MirrorResult struct {
 	StartAnew *ResetMirrorResponse `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
 	Error     *ErrorInfo           `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	Changes   int64                `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`
+	// Only to list_holds.
+	Holds *MirrorHolds `protobuf:"bytes,7,opt,name=holds,proto3" json:"holds,omitempty"`
 	// As in ConfirmMirrorResponse.
 	Released      int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -10298,7 +10541,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10310,7 +10553,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10323,7 +10566,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -10368,6 +10611,13 @@ func (x *MirrorResult) GetChanges() int64 {
 	return 0
 }
 
+func (x *MirrorResult) GetHolds() *MirrorHolds {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
 func (x *MirrorResult) GetReleased() int64 {
 	if x != nil {
 		return x.Released
@@ -10390,7 +10640,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10402,7 +10652,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10415,7 +10665,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -10481,7 +10731,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10493,7 +10743,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10506,7 +10756,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -10622,7 +10872,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10634,7 +10884,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10647,7 +10897,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 type WaitingResponse struct {
@@ -10660,7 +10910,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10672,7 +10922,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10685,7 +10935,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10710,7 +10960,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10722,7 +10972,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10735,7 +10985,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -10776,7 +11026,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10788,7 +11038,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10833,7 +11083,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10845,7 +11095,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10923,7 +11173,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10935,7 +11185,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11462,15 +11712,36 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06writes\x18\x03 \x01(\x03R\x06writes\x12\x12\n" +
-	"\x04puts\x18\x04 \x01(\x03R\x04puts\"G\n" +
+	"\x04puts\x18\x04 \x01(\x03R\x04puts\"k\n" +
 	"\x14ConfirmMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\"\x86\x01\n" +
+	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\x12\x10\n" +
+	"\x03ask\x18\x03 \x01(\bR\x03ask\x12\x10\n" +
+	"\x03yes\x18\x04 \x01(\bR\x03yes\"\xad\x02\n" +
+	"\n" +
+	"MirrorHold\x121\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.MirrorHold.KindR\x04kind\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x14\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\"\xbf\x01\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rKIND_REMOVALS\x10\x01\x12\x10\n" +
+	"\fKIND_WAITING\x10\x02\x12\x10\n" +
+	"\fKIND_REFUSED\x10\x03\x12\x10\n" +
+	"\fKIND_STOPPED\x10\x04\x12\x11\n" +
+	"\rKIND_ON_TRIAL\x10\x05\x12\x0e\n" +
+	"\n" +
+	"KIND_EDITS\x10\x06\x12\x10\n" +
+	"\fKIND_NO_ROOM\x10\a\x12\x10\n" +
+	"\fKIND_EXPIRED\x10\b\x12\x11\n" +
+	"\rKIND_TEMPLATE\x10\t\"\xd3\x01\n" +
 	"\x15ConfirmMirrorResponse\x12\x1a\n" +
 	"\bremovals\x18\x01 \x01(\x03R\bremovals\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\x12\x1a\n" +
-	"\breleased\x18\x1e \x01(\x03R\breleased\"\v\n" +
+	"\breleased\x18\x1e \x01(\x03R\breleased\x12.\n" +
+	"\x05holds\x18\x04 \x03(\v2\x18.syncagent.v1.MirrorHoldR\x05holds\x12\x1b\n" +
+	"\tneeds_yes\x18\x05 \x01(\bR\bneedsYes\"\v\n" +
 	"\tIDRequest\"}\n" +
 	"\n" +
 	"IDResponse\x12\x12\n" +
@@ -11899,13 +12170,18 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tconflicts\x18\x1f \x01(\v2\x1c.syncagent.v1.ConflictAnswerR\tconflicts\x127\n" +
 	"\n" +
 	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
-	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\x97\x01\n" +
+	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\xb6\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12?\n" +
 	"\n" +
-	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\"\xf5\x01\n" +
+	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\x12\x1d\n" +
+	"\n" +
+	"list_holds\x18\x05 \x01(\bR\tlistHolds\"X\n" +
+	"\vMirrorHolds\x12.\n" +
+	"\x05holds\x18\x01 \x03(\v2\x18.syncagent.v1.MirrorHoldR\x05holds\x12\x19\n" +
+	"\bon_trial\x18\x02 \x03(\tR\aonTrial\"\xa6\x02\n" +
 	"\fMirrorResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04held\x18\x02 \x03(\tR\x04held\x12\x1a\n" +
@@ -11913,7 +12189,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"start_anew\x18\x04 \x01(\v2!.syncagent.v1.ResetMirrorResponseR\tstartAnew\x12-\n" +
 	"\x05error\x18\x05 \x01(\v2\x17.syncagent.v1.ErrorInfoR\x05error\x12\x18\n" +
-	"\achanges\x18\x06 \x01(\x03R\achanges\x12\x1a\n" +
+	"\achanges\x18\x06 \x01(\x03R\achanges\x12/\n" +
+	"\x05holds\x18\a \x01(\v2\x19.syncagent.v1.MirrorHoldsR\x05holds\x12\x1a\n" +
 	"\breleased\x18\x1e \x01(\x03R\breleased\"r\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
@@ -12058,8 +12335,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 133)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -12071,363 +12348,370 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(WaveTest)(0),                      // 7: syncagent.v1.WaveTest
 	(Rule_By)(0),                       // 8: syncagent.v1.Rule.By
 	(Verdict_Result)(0),                // 9: syncagent.v1.Verdict.Result
-	(WaveAnswer_Kind)(0),               // 10: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 11: syncagent.v1.Rule
-	(*Entry)(nil),                      // 12: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 13: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 14: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 15: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 16: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 17: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 18: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 19: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 20: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 21: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 22: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 23: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 24: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 25: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 26: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 27: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 28: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 29: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 30: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 31: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 32: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 33: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 34: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 35: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 36: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 37: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 38: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 39: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 40: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 41: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 42: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 43: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 44: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 45: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 46: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 47: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 48: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 49: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 50: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 51: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 52: syncagent.v1.Index
-	(*Alarm)(nil),                      // 53: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 54: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 55: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 56: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 57: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 58: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 59: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 60: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 61: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 62: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 63: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 64: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 65: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 66: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 67: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 68: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 69: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 70: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 71: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 72: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 73: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 74: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 75: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 76: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 77: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 78: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 79: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 80: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 81: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 82: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 83: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 84: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 85: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 86: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 87: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 88: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 89: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 90: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 91: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 92: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 93: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 94: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 95: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 96: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 97: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 98: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 99: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 100: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 101: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 102: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 103: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 104: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 105: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 106: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 107: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 108: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 109: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 110: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 111: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 112: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 113: syncagent.v1.Host
-	(*HostReport)(nil),                 // 114: syncagent.v1.HostReport
-	(*StoppedMirror)(nil),              // 115: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 116: syncagent.v1.WaveQuestion
-	(*DeletesQuestion)(nil),            // 117: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 118: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 119: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 120: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 121: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 122: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 123: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 124: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 125: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 126: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 127: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 128: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 129: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 130: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 131: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 132: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 133: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 134: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 135: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 136: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 137: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 138: syncagent.v1.WaitingHost
-	nil,                                // 139: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 140: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 141: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 142: syncagent.v1.KnownResponse.Answer
-	nil,                                // 143: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 144: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 145: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 146: google.protobuf.MethodOptions
+	(MirrorHold_Kind)(0),               // 10: syncagent.v1.MirrorHold.Kind
+	(WaveAnswer_Kind)(0),               // 11: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 12: syncagent.v1.Rule
+	(*Entry)(nil),                      // 13: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 14: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 15: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 16: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 17: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 18: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 19: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 20: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 21: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 22: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 23: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 24: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 25: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 26: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 27: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 28: syncagent.v1.HostProgress
+	(*RolloutRequest)(nil),             // 29: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 30: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 31: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 32: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 33: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 34: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 35: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 36: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 37: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 38: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 39: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 40: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 41: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 42: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 43: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 44: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 45: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 46: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 47: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 48: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 49: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 50: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 51: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 52: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 53: syncagent.v1.Index
+	(*Alarm)(nil),                      // 54: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 55: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 56: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 57: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 58: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 59: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 60: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 61: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 62: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 63: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 64: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 65: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 66: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 67: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 68: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 69: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 70: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 71: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 72: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 73: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 74: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 75: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 76: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 77: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 78: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 79: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 80: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 81: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 82: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 83: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 84: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 85: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 86: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 87: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 88: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 89: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 90: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 91: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 92: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 93: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 94: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 95: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 96: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 97: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 98: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 99: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 100: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 101: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 102: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 103: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 104: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 105: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 106: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 107: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 108: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 109: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 110: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 111: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 112: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 113: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 114: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 115: syncagent.v1.Host
+	(*HostReport)(nil),                 // 116: syncagent.v1.HostReport
+	(*StoppedMirror)(nil),              // 117: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 118: syncagent.v1.WaveQuestion
+	(*DeletesQuestion)(nil),            // 119: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 120: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 121: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 122: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 123: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 124: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 125: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 126: syncagent.v1.MirrorPreparation
+	(*ConflictQuestion)(nil),           // 127: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 128: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 129: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 130: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 131: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 132: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 133: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 134: syncagent.v1.MirrorCommand
+	(*MirrorHolds)(nil),                // 135: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 136: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 137: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 138: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 139: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 140: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 141: syncagent.v1.WaitingHost
+	nil,                                // 142: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 143: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 144: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 145: syncagent.v1.KnownResponse.Answer
+	nil,                                // 146: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 147: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 148: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 149: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	144, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	144, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	144, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	145, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	16,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	20,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	103, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	139, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	140, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	141, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	142, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	145, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	147, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	147, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	147, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	148, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	14,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	15,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	16,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	17,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	21,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	18,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	105, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	13,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	142, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	143, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	144, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	145, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	148, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	27,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	28,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	145, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	27,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	108, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	34,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	12,  // 25: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	148, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	28,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	110, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	35,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	13,  // 25: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	1,   // 26: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	12,  // 27: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	38,  // 28: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	44,  // 29: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	13,  // 27: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	39,  // 28: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	45,  // 29: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	2,   // 30: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	12,  // 31: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	53,  // 32: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	54,  // 33: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	55,  // 34: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	57,  // 35: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	52,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	47,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	53,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	144, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	47,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	144, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	56,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	13,  // 31: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	54,  // 32: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	55,  // 33: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	56,  // 34: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	58,  // 35: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	53,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	48,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	54,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	147, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	48,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	147, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	57,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	54,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	145, // 45: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	144, // 46: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	82,  // 47: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	85,  // 48: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	83,  // 49: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	84,  // 50: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	90,  // 51: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	85,  // 52: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	144, // 53: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	99,  // 54: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	98,  // 55: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	94,  // 56: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	95,  // 57: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	96,  // 58: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	97,  // 59: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	97,  // 60: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	93,  // 61: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	98,  // 62: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	12,  // 63: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	12,  // 64: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	144, // 65: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	102, // 66: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	12,  // 67: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	106, // 68: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 69: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 70: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	13,  // 71: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	33,  // 72: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	108, // 73: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	12,  // 74: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	145, // 75: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	113, // 76: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 77: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	114, // 78: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 79: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	144, // 80: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	53,  // 81: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	138, // 82: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	119, // 83: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	118, // 84: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	115, // 85: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	143, // 86: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	144, // 87: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	129, // 88: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	117, // 89: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	10,  // 90: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	120, // 91: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	129, // 92: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	55,  // 93: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	57,  // 94: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	135, // 95: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	133, // 96: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	129, // 97: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	129, // 98: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	124, // 99: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	129, // 100: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	122, // 101: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	123, // 102: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	56,  // 103: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	56,  // 104: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	129, // 105: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	129, // 106: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	128, // 107: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	125, // 108: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	127, // 109: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	127, // 110: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	127, // 111: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	129, // 112: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	134, // 113: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	132, // 114: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	130, // 115: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	129, // 116: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	128, // 117: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	126, // 118: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	130, // 119: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	129, // 120: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	64,  // 121: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 122: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	103, // 123: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 124: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 125: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	138, // 126: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	144, // 127: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 128: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	144, // 129: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	144, // 130: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	146, // 131: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 132: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 133: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 134: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 135: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 136: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 137: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 138: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 139: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 140: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 141: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 142: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 143: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 144: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	107, // 145: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	109, // 146: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 147: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 148: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 149: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 150: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 151: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 152: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 153: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 154: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 155: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	104, // 156: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 157: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 158: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 159: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 160: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	121, // 161: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 162: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 163: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 164: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	111, // 165: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	136, // 166: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 167: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 168: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 169: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 170: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 171: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	100, // 172: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 173: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 174: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 175: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 176: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 177: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 178: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 179: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 180: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 181: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 182: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 183: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 184: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 185: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	110, // 186: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 187: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 188: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 189: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 190: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 191: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 192: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 193: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 194: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 195: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	105, // 196: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 197: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 198: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 199: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 200: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	131, // 201: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 202: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 203: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 204: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	112, // 205: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	137, // 206: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 207: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 208: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 209: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 210: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 211: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	101, // 212: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	173, // [173:213] is the sub-list for method output_type
-	133, // [133:173] is the sub-list for method input_type
-	132, // [132:133] is the sub-list for extension type_name
-	131, // [131:132] is the sub-list for extension extendee
-	0,   // [0:131] is the sub-list for field type_name
+	55,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	10,  // 45: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	68,  // 46: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	148, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	147, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	84,  // 49: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	87,  // 50: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	85,  // 51: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	86,  // 52: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	92,  // 53: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	87,  // 54: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	147, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	101, // 56: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	100, // 57: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	96,  // 58: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	97,  // 59: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	98,  // 60: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	99,  // 61: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	99,  // 62: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	95,  // 63: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	100, // 64: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	13,  // 65: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	13,  // 66: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	147, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	104, // 68: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	13,  // 69: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	108, // 70: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 71: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 72: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	14,  // 73: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	34,  // 74: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	110, // 75: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	13,  // 76: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	148, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	115, // 78: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 79: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	116, // 80: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 81: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	147, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	54,  // 83: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	141, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	121, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	120, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	117, // 87: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	146, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	147, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	131, // 90: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	119, // 91: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	11,  // 92: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	122, // 93: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	131, // 94: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	56,  // 95: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	58,  // 96: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	138, // 97: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	136, // 98: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	131, // 99: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	131, // 100: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	126, // 101: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	131, // 102: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	124, // 103: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	125, // 104: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	57,  // 105: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	57,  // 106: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	131, // 107: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	131, // 108: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	130, // 109: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	127, // 110: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	129, // 111: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	129, // 112: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	129, // 113: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	131, // 114: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	137, // 115: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	134, // 116: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	132, // 117: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	131, // 118: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	130, // 119: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	128, // 120: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	132, // 121: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	131, // 122: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	65,  // 123: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	68,  // 124: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	66,  // 125: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	105, // 126: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	135, // 127: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	57,  // 128: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	57,  // 129: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	141, // 130: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	147, // 131: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	13,  // 132: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	147, // 133: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	147, // 134: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	149, // 135: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	12,  // 136: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	14,  // 137: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	36,  // 138: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	38,  // 139: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	41,  // 140: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	15,  // 141: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	17,  // 142: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	43,  // 143: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	22,  // 144: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	26,  // 145: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	31,  // 146: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	32,  // 147: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	34,  // 148: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	109, // 149: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	111, // 150: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	29,  // 151: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	24,  // 152: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	46,  // 153: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	59,  // 154: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	61,  // 155: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	63,  // 156: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	70,  // 157: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	74,  // 158: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	67,  // 159: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	106, // 160: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	76,  // 161: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	78,  // 162: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	80,  // 163: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	65,  // 164: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	123, // 165: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	19,  // 166: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	49,  // 167: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	51,  // 168: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	113, // 169: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	139, // 170: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	72,  // 171: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	82,  // 172: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	88,  // 173: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	90,  // 174: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	93,  // 175: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	102, // 176: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	18,  // 177: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	37,  // 178: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	40,  // 179: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	42,  // 180: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	18,  // 181: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	18,  // 182: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	44,  // 183: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	23,  // 184: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	27,  // 185: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	18,  // 186: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	33,  // 187: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	18,  // 188: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	18,  // 189: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	112, // 190: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	30,  // 191: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	25,  // 192: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	47,  // 193: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	60,  // 194: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	62,  // 195: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	64,  // 196: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	71,  // 197: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	75,  // 198: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	69,  // 199: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	107, // 200: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	77,  // 201: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	79,  // 202: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	81,  // 203: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	66,  // 204: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	133, // 205: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	20,  // 206: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	50,  // 207: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	52,  // 208: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	114, // 209: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	140, // 210: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	73,  // 211: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	83,  // 212: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	89,  // 213: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	91,  // 214: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	94,  // 215: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	103, // 216: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	177, // [177:217] is the sub-list for method output_type
+	137, // [137:177] is the sub-list for method input_type
+	136, // [136:137] is the sub-list for extension type_name
+	135, // [135:136] is the sub-list for extension extendee
+	0,   // [0:135] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -12455,8 +12739,8 @@ func file_agent_api_v1_syncagent_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      11,
-			NumMessages:   133,
+			NumEnums:      12,
+			NumMessages:   135,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -47,6 +47,12 @@ type AddressBook interface {
 	MemberAddrs() []string
 }
 
+// Granter is an optional part of Mirrors.
+type Granter interface {
+	// Grant is Mirrors.Confirm for all fields of a request. MayWrite is nil unless that is for all hosts.
+	Grant(ctx context.Context, r *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
+}
+
 // Mirrors are the mirrors of the configuration.
 type Mirrors interface {
 	Status() ([]*apiv1.Mirror, []*apiv1.Trigger)

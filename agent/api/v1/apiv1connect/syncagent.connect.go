@@ -652,7 +652,7 @@ type AgentClient interface {
 	ID(context.Context, *connect.Request[v1.IDRequest]) (*connect.Response[v1.IDResponse], error)
 	// Reload reads the configuration again and puts in force what can change while the agent runs.
 	Reload(context.Context, *connect.Request[v1.ReloadRequest]) (*connect.Response[v1.ReloadResponse], error)
-	// ConfirmMirror agrees to the removals that a mirror of the configuration holds at this moment. It makes them soon.
+	// ConfirmMirror agrees to what a mirror holds back at this moment, see MirrorHold. The mirror carries that out soon.
 	ConfirmMirror(context.Context, *connect.Request[v1.ConfirmMirrorRequest]) (*connect.Response[v1.ConfirmMirrorResponse], error)
 	// Compare compares what this agent and a connected peer show, among what both may read, path by path and without
 	// values.
@@ -828,7 +828,7 @@ type AgentHandler interface {
 	ID(context.Context, *connect.Request[v1.IDRequest]) (*connect.Response[v1.IDResponse], error)
 	// Reload reads the configuration again and puts in force what can change while the agent runs.
 	Reload(context.Context, *connect.Request[v1.ReloadRequest]) (*connect.Response[v1.ReloadResponse], error)
-	// ConfirmMirror agrees to the removals that a mirror of the configuration holds at this moment. It makes them soon.
+	// ConfirmMirror agrees to what a mirror holds back at this moment, see MirrorHold. The mirror carries that out soon.
 	ConfirmMirror(context.Context, *connect.Request[v1.ConfirmMirrorRequest]) (*connect.Response[v1.ConfirmMirrorResponse], error)
 	// Compare compares what this agent and a connected peer show, among what both may read, path by path and without
 	// values.

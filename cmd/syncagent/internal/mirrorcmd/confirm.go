@@ -1,16 +1,20 @@
 package mirrorcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/printable"
 )
 
-type confirmOptions struct{ allHosts bool }
+type confirmOptions struct{ allHosts, yes bool }
 
 // Confirm returns the command `syncagent mirror confirm`.
 func Confirm(env *cli.Env) *cobra.Command {
@@ -23,7 +27,7 @@ else its prefix. For a mirror service it is the name given to --service, or the 
 
 A mirror holds removals, and reports that in status, if
 
-  - more than max_delete of its files would be removed at once
+  - all or more than max_delete of its files would be removed at once
   - all files of a directory that it publishes are missing, or a mount below it came or went
   - the policy no longer lets this host read the files
   - paths were deleted, and data_dir was lost since
@@ -31,8 +35,8 @@ A mirror holds removals, and reports that in status, if
 Thousands of deletes take several writes, so a mirror can remove up to max_delete of its files
 before it holds the rest. Large removals within ten seconds of each other count as one.
 
-With waves, a mirror also holds each change until the hosts before it have been free of errors
-for a while, and longer if one of them stopped the change. Confirm applies it now.
+Confirm also forces a change that a command has refused, that another host has stopped, or that
+waits for its turn in the waves. It skips the check, and the change is not rolled back.
 
 A change also waits while the disk has no room for one of the mirror's large files. Confirm lets
 it go on without that file, on this host only. Check and waves still apply.
@@ -45,35 +49,100 @@ Confirm drops them, on this host only.
 
 With --all-hosts, the mirrors on all other hosts do the same; hosts that are off do it later.
 This host needs the right to write the paths. Paths that are deleted again later need another
-confirmation.
+confirmation. This also forces a change that is still on trial on this host.
+
+Confirm prints all that it has granted. If it would force a change that is refused, stopped or on
+trial together with something else, it first lists all of that and asks; in a script, pass -y.
 
 If you have ended a "syncagent mirror" or "syncagent render --follow" on this host for good,
 confirm clears its alarm, and nothing waits for it any longer.`,
 		RunE: cli.RunWith(env, runConfirm, &o),
 	}
-	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removal of these paths on all hosts")
+	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removals and force the change on all hosts")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "force a change together with something else without asking")
 	return cmd
 }
 
 func runConfirm(ctx context.Context, env *cli.Env, args []string, o confirmOptions) error {
-	r, err := cli.Ask(ctx, env, env.Agent().Agent.ConfirmMirror, &apiv1.ConfirmMirrorRequest{Name: args[0], AllHosts: o.allHosts})
+	send := func(r *apiv1.ConfirmMirrorRequest) (*apiv1.ConfirmMirrorResponse, error) {
+		r.Name, r.AllHosts = args[0], o.allHosts
+		return cli.Ask(ctx, env, env.Agent().Agent.ConfirmMirror, r)
+	}
+	r, err := send(&apiv1.ConfirmMirrorRequest{Ask: !o.yes, Yes: o.yes})
+	switch {
+	case err != nil && api.ErrorOf(err).Message == api.UnknownField: // an older agent cannot list what it would grant
+		r, err = send(&apiv1.ConfirmMirrorRequest{})
+	case r.GetNeedsYes():
+		if err := askForAll(env, r.GetHolds()); err != nil {
+			return err
+		}
+		r, err = send(&apiv1.ConfirmMirrorRequest{Yes: true})
+	}
 	if err != nil {
 		return err
 	}
-	env.Show(cli.MessageJSON(r), func() {
-		what := fmt.Sprintf("removing %d files", r.GetRemovals())
-		switch {
-		case r.GetChanges() > 0:
-			what = fmt.Sprintf("taking the change of %d files now", r.GetChanges())
-		case r.GetReleased() > 0:
-			what = fmt.Sprintf("dropping %d expired values", r.GetReleased())
-		case r.GetRemovals() == 0 && !o.allHosts:
-			what = args[0] + " does not run, and is not expected any more"
-		}
-		if o.allHosts {
-			what += fmt.Sprintf(" here; confirmed for all hosts: %d paths", r.GetAllHosts())
-		}
-		env.Note("%s", what)
-	})
+	env.Show(cli.MessageJSON(r), func() { env.Note("%s%s", o.summary(args[0], r), listHolds(r.GetHolds())) })
 	return nil
+}
+
+// askForAll lists what a confirmation would grant, and fails unless the user agrees to all of it.
+func askForAll(env *cli.Env, holds []*apiv1.MirrorHold) error {
+	env.Warn("a confirmation would do all of this:%s", listHolds(holds))
+	if !env.Stdin.IsTerminal() {
+		return cli.Usagef("will not force a change together with something else without confirmation").
+			WithHint("if the change is wrong, repair its values first; to grant all of it, add -y")
+	}
+	return env.Confirm(false, "do all of it")
+}
+
+// summary counts what was granted.
+func (o confirmOptions) summary(name string, r *apiv1.ConfirmMirrorResponse) string {
+	var here []string
+	if r.GetRemovals() > 0 {
+		here = append(here, fmt.Sprintf("removing %d files", r.GetRemovals()))
+	}
+	if r.GetChanges() > 0 {
+		here = append(here, fmt.Sprintf("taking the change of %d files now", r.GetChanges()))
+	}
+	if r.GetReleased() > 0 {
+		here = append(here, fmt.Sprintf("dropping %d expired values", r.GetReleased()))
+	}
+	forAll := fmt.Sprintf("confirmed for all hosts: %d paths", r.GetAllHosts())
+	switch what := strings.Join(here, " and "); {
+	case what != "" && o.allHosts:
+		return what + " here; " + forAll
+	case what != "":
+		return what
+	case r.GetAllHosts() > 0:
+		return forAll
+	}
+	return name + " does not run, and is not expected any more"
+}
+
+// grants says what a confirmation does about each kind of hold.
+var grants = map[apiv1.MirrorHold_Kind]string{
+	apiv1.MirrorHold_KIND_REMOVALS: "remove held files",
+	apiv1.MirrorHold_KIND_WAITING:  "force a change that waits for its turn, without check or rollback",
+	apiv1.MirrorHold_KIND_REFUSED:  "force a change that was refused, without check or rollback",
+	apiv1.MirrorHold_KIND_STOPPED:  "force a change that another host has stopped, without check or rollback",
+	apiv1.MirrorHold_KIND_ON_TRIAL: "force a change that is on trial, without check or rollback",
+	apiv1.MirrorHold_KIND_EDITS:    "undo local edits that the check needs",
+	apiv1.MirrorHold_KIND_NO_ROOM:  "let files go on without a large file that has no room",
+	apiv1.MirrorHold_KIND_EXPIRED:  "drop expired values",
+	apiv1.MirrorHold_KIND_TEMPLATE: "render a template that is empty or lacks values",
+}
+
+// listHolds returns a line for each hold, with a line break before it.
+func listHolds(holds []*apiv1.MirrorHold) string {
+	var text strings.Builder
+	for _, h := range holds {
+		text.WriteString("\n  " + cmp.Or(grants[h.GetKind()], "end a hold that this command does not know"))
+		if h.GetCount() > 0 {
+			fmt.Fprintf(&text, " (%d): %s", h.GetCount(), printable.Text(strings.Join(h.GetPaths(), ", ")))
+		}
+		if more := h.GetCount() - int64(len(h.GetPaths())); more > 0 {
+			fmt.Fprintf(&text, " and %d more", more)
+		}
+	}
+	return text.String()
 }

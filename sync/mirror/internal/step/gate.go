@@ -60,6 +60,7 @@ type Gate struct {
 	cleared map[string]Planned // the last change that was let through
 	final   bool               // an operator has confirmed it
 	asked   map[string]Planned // see Unproven
+	trying  bool               // see OnTrial
 	aside   map[string]Aside   // see SetAside
 	refused refusedValues      // see RefusalOf
 	turns   valueSet           // see Release
@@ -130,6 +131,22 @@ func (g *Gate) Unproven() map[string]Planned {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.asked
+}
+
+// OnTrial returns the change that commands judge at this moment. Nobody may change the map.
+func (g *Gate) OnTrial() map[string]Planned {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.trying {
+		return nil
+	}
+	return g.asked
+}
+
+func (g *Gate) setTrying(trying bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.trying = trying
 }
 
 // Open lets every change through from now on.

@@ -322,6 +322,8 @@ func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refu
 			return "", err
 		}
 	}
+	s.o.Gate.setTrying(!whole.forced)
+	defer s.o.Gate.setTrying(false)
 	apply := s.applyStep
 	if len(s.o.Gate.SetAside()) > 0 {
 		apply = s.applyPart

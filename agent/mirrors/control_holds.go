@@ -1,0 +1,141 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
+	"syncagent/sync/mirror"
+)
+
+// namedPerHold is how many paths a hold names.
+const namedPerHold = 20
+
+// holds is what a mirror holds back. Each kind is there once at most, and only one of the kinds of a change.
+type holds []*apiv1.MirrorHold
+
+// add adds a hold, unless it has no paths.
+func (h *holds) add(kind apiv1.MirrorHold_Kind, paths []string) {
+	if len(paths) > 0 {
+		first := slices.Sorted(slices.Values(paths))[:min(len(paths), namedPerHold)]
+		*h = append(*h, &apiv1.MirrorHold{Kind: kind, Count: int64(len(paths)), Paths: first})
+	}
+}
+
+// only returns the holds of some kinds, and without returns the others.
+func (h holds) only(kinds ...apiv1.MirrorHold_Kind) holds {
+	return slices.DeleteFunc(slices.Clone(h), func(one *apiv1.MirrorHold) bool { return !slices.Contains(kinds, one.GetKind()) })
+}
+
+func (h holds) without(kinds ...apiv1.MirrorHold_Kind) holds {
+	return slices.DeleteFunc(slices.Clone(h), func(one *apiv1.MirrorHold) bool { return slices.Contains(kinds, one.GetKind()) })
+}
+
+func (h holds) has(kinds ...apiv1.MirrorHold_Kind) bool { return len(h.only(kinds...)) > 0 }
+
+// grantedBy returns the holds that a request ends: by Mirror.do on this host, and by the markers for all hosts.
+func (h holds) grantedBy(r *apiv1.ConfirmMirrorRequest) holds {
+	neverAsks := !r.GetAsk() && !r.GetYes()
+	if !r.GetAllHosts() || (neverAsks && len(h) > 1) {
+		h = h.without(apiv1.MirrorHold_KIND_ON_TRIAL)
+	}
+	alone := h.only(apiv1.MirrorHold_KIND_EXPIRED, apiv1.MirrorHold_KIND_NO_ROOM)
+	switch {
+	case len(alone) == 0:
+		return h
+	case r.GetAllHosts():
+		return h.without(apiv1.MirrorHold_KIND_EDITS, apiv1.MirrorHold_KIND_TEMPLATE)
+	}
+	return alone
+}
+
+// needYes reports whether an operator who means one of the holds would also force a change that may be bad.
+func (h holds) needYes() bool {
+	return len(h) > 1 && h.has(apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_ON_TRIAL)
+}
+
+func kindOfWait(stopped bool) apiv1.MirrorHold_Kind {
+	if stopped {
+		return apiv1.MirrorHold_KIND_STOPPED
+	}
+	return apiv1.MirrorHold_KIND_WAITING
+}
+
+func plannedPaths(change []mirror.Planned) (paths []string) {
+	for _, p := range change {
+		paths = append(paths, p.Path)
+	}
+	return paths
+}
+
+func (one *Mirror) holds(context.Context) (*apiv1.MirrorHolds, error) {
+	now := one.Holds()
+	files := func(paths []string) []string {
+		if one.template != nil && len(paths) > 0 { // its file is no path of the store
+			return []string{one.rendered.Destination}
+		}
+		return paths
+	}
+	onTrial := one.valuesOnTrial(now.OnTrial)
+	var h holds
+	h.add(apiv1.MirrorHold_KIND_REMOVALS, files(one.Held()))
+	switch refused := one.Refused(); {
+	case len(refused) > 0:
+		h.add(apiv1.MirrorHold_KIND_REFUSED, files(plannedPaths(refused)))
+	case len(onTrial) > 0:
+		h.add(apiv1.MirrorHold_KIND_ON_TRIAL, files(plannedPaths(onTrial)))
+	default:
+		h.add(kindOfWait(now.Stopped), files(plannedPaths(one.Waiting())))
+	}
+	h.add(apiv1.MirrorHold_KIND_EDITS, files(now.Edits))
+	h.add(apiv1.MirrorHold_KIND_NO_ROOM, now.WithoutRoom)
+	if one.template != nil {
+		var expired []string
+		for _, k := range one.template.Kept() {
+			expired = append(expired, k.Path)
+		}
+		h.add(apiv1.MirrorHold_KIND_EXPIRED, expired)
+		if one.template.IsHeld() {
+			h.add(apiv1.MirrorHold_KIND_TEMPLATE, []string{one.rendered.Destination})
+		}
+	}
+	return &apiv1.MirrorHolds{Holds: h, OnTrial: plannedPaths(onTrial)}, nil
+}
+
+// valuesOnTrial is valuesOf for a change that may be in place already.
+func (one *Mirror) valuesOnTrial(change []mirror.Planned) []mirror.Planned {
+	if one.template == nil || len(change) == 0 {
+		return change
+	}
+	good, _ := one.LastGoodText() // without one, all its values are on trial
+	return one.valuesSince(good)
+}
+
+func (r runningService) holds(ctx context.Context) (*apiv1.MirrorHolds, error) {
+	result, err := r.do(ctx, &apiv1.MirrorCommand{ListHolds: true})
+	if err != nil || result.GetHolds() != nil {
+		return result.GetHolds(), err
+	}
+	return r.earlierHolds(ctx)
+}
+
+// earlierHolds returns what the reports of an earlier release tell: a change, and the removals beside it. They name no edits and no trial.
+func (r runningService) earlierHolds(ctx context.Context) (*apiv1.MirrorHolds, error) {
+	if len(r.waiting()) == 0 {
+		return &apiv1.MirrorHolds{}, nil
+	}
+	result, err := r.do(ctx, &apiv1.MirrorCommand{ListHeld: true})
+	var h holds
+	h.add(apiv1.MirrorHold_KIND_REMOVALS, result.GetHeld())
+	h.add(apiv1.MirrorHold_KIND_REFUSED, plannedPaths(r.last.refused))
+	h.add(kindOfWait(r.stopped), plannedPaths(r.last.waiting))
+	if r.last.status.GetCause() == cause.NoRoom {
+		h.add(apiv1.MirrorHold_KIND_NO_ROOM, plannedPaths(r.waiting()))
+	}
+	if r.last.faults[alarmcode.MirrorCutOff] != "" {
+		h = append(h, &apiv1.MirrorHold{Kind: apiv1.MirrorHold_KIND_EXPIRED})
+	}
+	return &apiv1.MirrorHolds{Holds: h}, err
+}

@@ -1,0 +1,205 @@
+package mirrors
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
+	"syncagent/sync/mirror"
+)
+
+func mayWriteAll(string) bool { return true }
+
+func (h *simHost) title() string {
+	status, _ := h.running().Status()
+	return status[0].GetName()
+}
+
+// deployWithRemovals boots two hosts, and writes a site together with so many deletes that they are held.
+func (w *world) deployWithRemovals(site string) {
+	old, next := map[string]string{}, map[string]string{"site": site}
+	for n := range 21 {
+		old[fmt.Sprint("old", n)] = "x"
+		next[fmt.Sprint("old", n)] = ""
+	}
+	w.write(old)
+	w.boot(w.hosts[0])
+	w.boot(w.hosts[1])
+	time.Sleep(simSettle)
+	w.write(next)
+}
+
+func TestConfirmationOfAnEarlierReleaseNeedsNoYes(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.deployWithRemovals("bad")
+		time.Sleep(simSettle)
+		_, err := w.hosts[0].running().Confirm(w.t.Context(), w.hosts[0].title(), mayWriteAll)
+		w.must(err)
+		time.Sleep(simSettle)
+		w.wantCurrent(w.started()...)
+	}, hostKind{rollback: true}, hostKind{rollback: true, service: true})
+}
+
+// grant sends a request, and returns its answer in words.
+func (h *simHost) grant(r *apiv1.ConfirmMirrorRequest) (answer string) {
+	r.Name = h.title()
+	var mayWrite func(string) bool
+	if r.GetAllHosts() {
+		mayWrite = mayWriteAll
+	}
+	done, err := h.running().Grant(h.w.t.Context(), r, mayWrite)
+	h.w.must(err)
+	answer = "granted"
+	if done.GetNeedsYes() {
+		answer = "asks"
+	}
+	for _, hold := range done.GetHolds() {
+		answer += fmt.Sprint(" ", strings.TrimPrefix(hold.GetKind().String(), "KIND_"), "=", hold.GetCount())
+	}
+	return answer
+}
+
+func (h *simHost) wantGrant(r *apiv1.ConfirmMirrorRequest, want string) {
+	h.w.t.Helper()
+	if got := h.grant(r); got != want {
+		h.w.t.Errorf("%v: %s, want %s: %s", r, got, want, h)
+	}
+}
+
+func TestConfirmationOfRemovalsAndABadChangeNeedsAYes(t *testing.T) {
+	t.Parallel()
+	for name, earlier := range map[string]bool{"service": false, "earlier service": true} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				onEachHost(func(h *simHost) { h.oldService = earlier })(w)
+				w.deployWithRemovals("bad")
+				time.Sleep(simSettle)
+				before := w.hosts[1].state()
+				w.hosts[0].wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true}, "asks REMOVALS=21 REFUSED=1")
+				w.hosts[1].wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: true}, "asks REMOVALS=21 STOPPED=1")
+				time.Sleep(simSettle)
+				if w.hosts[0].state() != before || w.hosts[1].state() != before {
+					w.t.Errorf("a question has changed files: %s", w.started())
+				}
+				w.hosts[1].wantGrant(&apiv1.ConfirmMirrorRequest{Yes: true, AllHosts: true}, "granted REMOVALS=21 STOPPED=1")
+				time.Sleep(simSettle)
+				w.wantCurrent(w.started()...)
+			}, hostKind{rollback: true, service: true})
+		})
+	}
+}
+
+// awaitTrial returns while the first host probes a bad site.
+func (w *world) awaitTrial() {
+	for end := time.Now().Add(simSettle); !strings.Contains(w.hosts[0].state(), "site=bad"); synctest.Wait() {
+		if time.Now().After(end) {
+			w.t.Fatalf("no trial: %s", w.hosts[0])
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func TestConfirmationForAllHostsDuringAProbe(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.write(map[string]string{"site": "bad"})
+		w.awaitTrial()
+		w.hosts[0].wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: true}, "granted ON_TRIAL=1")
+		time.Sleep(simSettle)
+		w.wantCurrent(w.started()...)
+	}, hostKind{probe: true}, hostKind{probe: true, swap: true, service: true}, hostKind{probe: true, template: true, service: true})
+}
+
+func TestConfirmationOfRemovalsForcesNoTrialUnasked(t *testing.T) {
+	withHosts(t, func(w *world) {
+		setting("waves", nil)(w) // so the trial is in the pass that finds the removals
+		w.deployWithRemovals("bad")
+		w.awaitTrial()
+		w.hosts[0].wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: true}, "asks REMOVALS=21 ON_TRIAL=1")
+		w.hosts[0].wantGrant(&apiv1.ConfirmMirrorRequest{AllHosts: true}, "granted REMOVALS=21")
+		time.Sleep(simSettle)
+		if h := w.hosts[0]; h.state() != "crt=0 key=0 logo=0 site=good" {
+			w.t.Error(h)
+		}
+	}, hostKind{probe: true})
+}
+
+func TestConfirmationOfAnEditAndABadChangeNeedsAYes(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w, _ := worldWithApplications(t)
+		inOrder(working("has site=mine && ! has logo=bad"), editing("site=good", "site=mine"), putting("logo", "bad"))(w)
+		for _, h := range w.hosts[:2] {
+			h.wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true}, "asks REFUSED=1 EDITS=1")
+		}
+	})
+}
+
+func TestConfirmationAsksOnlyForWhatItGrants(t *testing.T) {
+	for _, c := range []struct {
+		held         string
+		here, forAll bool
+	}{
+		{"REFUSED", false, false},
+		{"REMOVALS WAITING EDITS", false, false},
+		{"REMOVALS ON_TRIAL", false, true},
+		{"REFUSED NO_ROOM", false, true},
+		{"STOPPED EXPIRED", false, true},
+		{"STOPPED TEMPLATE", true, true},
+	} {
+		var h holds
+		for kind := range strings.FieldsSeq(c.held) {
+			h.add(apiv1.MirrorHold_Kind(apiv1.MirrorHold_Kind_value["KIND_"+kind]), []string{"/a"})
+		}
+		for allHosts, want := range map[bool]bool{false: c.here, true: c.forAll} {
+			if got := h.grantedBy(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: allHosts}).needYes(); got != want {
+				t.Errorf("%s, for all hosts %t: asks %t", c.held, allHosts, got)
+			}
+		}
+	}
+}
+
+// fullSource has no room for a large value.
+type fullSource struct{ Source }
+
+func (fullSource) Incoming(context.Context, string) ([]mirror.Incoming, error) {
+	return []mirror.Incoming{{Path: "/app/large", Version: record.Version{HLC: 1}, NoRoom: true}}, nil
+}
+
+func TestConfirmationThatSkipsALargeFileForcesNoChange(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := worldOf(t, 0, []hostKind{{}})
+		h, before := w.hosts[0], w.state()
+		store := staging.New(w.store, h.key, func() bool { return true }, staging.OpenTaken(t.TempDir()))
+		m, err := mirror.New(fullSource{Source{direct: kv.NewDirect(store)}}, mirror.Options{
+			Prefix: "/app", Dir: h.out(), StateDir: t.TempDir(), Waves: []string{"1", "all"}, NoWatch: true, Log: quiet(),
+		})
+		w.must(err)
+		w.must(m.Once(t.Context()))
+		w.write(map[string]string{"site": "bad"}) // nobody gives it a turn
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { _ = m.Run(t.Context()) })
+		synctest.Wait()
+		for n, want := range []string{before, w.state()} {
+			r, err := (&Mirror{Mirror: m}).do(t.Context(), &apiv1.MirrorCommand{Confirm: true})
+			synctest.Wait()
+			if err != nil || r.GetChanges() != 1 || h.state() != want {
+				t.Fatalf("confirmation %d: %v, %v; the files have %q, want %q", n+1, r, err, h.state(), want)
+			}
+		}
+	})
+}
