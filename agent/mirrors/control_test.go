@@ -40,6 +40,7 @@ func (w *world) deployWithRemovals(site string) {
 }
 
 func TestConfirmationOfAnEarlierReleaseNeedsNoYes(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.deployWithRemovals("bad")
 		time.Sleep(simSettle)
@@ -77,6 +78,7 @@ func (h *simHost) wantGrant(r *apiv1.ConfirmMirrorRequest, want string) {
 }
 
 func TestConfirmationOfRemovalsAndABadChangeNeedsAYes(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for name, earlier := range map[string]bool{"service": false, "earlier service": true} {
 		t.Run(name, func(t *testing.T) {
@@ -122,6 +124,7 @@ func TestConfirmationForAllHostsDuringAProbe(t *testing.T) {
 }
 
 func TestConfirmationOfRemovalsForcesNoTrialUnasked(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		setting("waves", nil)(w) // so the trial is in the pass that finds the removals
 		w.deployWithRemovals("bad")

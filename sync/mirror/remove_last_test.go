@@ -13,6 +13,7 @@ const bothHeld = "held 1.js=x page=1"
 // deleteAll deletes both values, and lets some time pass.
 func (b *deployBench) deleteAll(d time.Duration) {
 	b.t.Helper()
+	b.src.clock = true
 	b.src.write(del("/p/page"), del("/p/1.js"))
 	b.after(d, bothHeld)
 }
