@@ -41,6 +41,7 @@ type crashCase struct {
 	writes bool              // the mirror writes into the source
 	lost   bool              // the journal was
 	many   bool              // the news share one sync of the file system
+	apart  bool              // the state is on another mount
 }
 
 var crashCases = []crashCase{
@@ -51,6 +52,10 @@ var crashCases = []crashCase{
 	{name: "both rolled back", opt: func(o *Options) { o.Mode, o.Trial = ModeBoth, shell("false") }, stays: true, shows: true},
 	{name: "swap", opt: func(o *Options) { o.Swap = SwapDirectory }},
 	{name: "swap rolled back", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") }, stays: true, shows: true},
+	{
+		name: "swap rolled back across mounts", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") },
+		stays: true, shows: true, apart: true,
+	},
 	{name: "journal lost", news: newsAfterLoss, lost: true},
 	{name: "journal lost, swap", opt: func(o *Options) { o.Swap = SwapDirectory }, news: newsAfterLoss, lost: true},
 	{name: "journal lost, both", opt: func(o *Options) { o.Mode = ModeBoth }, news: newsAfterLoss, lost: true},
@@ -119,6 +124,7 @@ func (c *crashCase) mirror(t *testing.T, src *fakeSource, d *crashDisk) *Mirror 
 	if err != nil {
 		t.Fatal(err)
 	}
+	d.apart = c.apart || stateIsApart()
 	m.disk, m.settle, m.grace, m.run = d, 0, 0, trueOrFalse
 	return m
 }
@@ -474,4 +480,20 @@ func differing(a, b map[string]string) map[string]struct{} {
 		}
 	}
 	return diff
+}
+
+func TestSwapRollsBackAcrossMounts(t *testing.T) {
+	t.Parallel()
+	c := crashCase{opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") }, stays: true, apart: true}
+	c.fill()
+	d := c.begin(t)
+	live := func() string {
+		root, err := d.find("/m/out")
+		must(t, err)
+		return root.names[layout.LiveLink].target
+	}
+	good := live()
+	if _, err := once(c.mirror(t, c.agreed(t), d)); !errors.Is(err, ErrIncomplete) || live() != good {
+		t.Errorf("%s is live, want %s: %v", live(), good, err)
+	}
 }

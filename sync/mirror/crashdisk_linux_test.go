@@ -30,6 +30,7 @@ type crashDisk struct {
 	meddle func(*node, string) // called before a name in a directory is given to another file
 	stopAt int64               // the operation at which the power fails; 0: never
 	single bool                // no file can get a second name
+	apart  bool                // /m/state is another mount
 
 	volumeSyncs int // calls of SyncVolume
 }
@@ -89,6 +90,24 @@ func (d *crashDisk) power() error {
 		return errPower
 	}
 	return nil
+}
+
+// crossesMounts reports whether no name can move between two directories.
+func (d *crashDisk) crossesMounts(from, to *node) bool {
+	if !d.apart {
+		return false
+	}
+	state, err := d.find("/m/state")
+	return err == nil && state.contains(from) != state.contains(to)
+}
+
+func (n *node) contains(other *node) bool {
+	for _, below := range n.names {
+		if below.contains(other) {
+			return true
+		}
+	}
+	return n == other
 }
 
 // about calls meddle.

@@ -94,6 +94,9 @@ func (f crashFolder) Mkdir(name string, mode fs.FileMode) error {
 }
 
 func (f crashFolder) Rename(name string, to fsys.Dir, as string) error {
+	if f.disk.crossesMounts(f.node, to.(crashFolder).node) {
+		return &fs.PathError{Op: "rename", Path: as, Err: syscall.EXDEV}
+	}
 	f.disk.about(f.node, name)
 	f.disk.about(to.(crashFolder).node, as)
 	n, err := f.get("rename", name)
@@ -128,6 +131,9 @@ func (f crashFolder) Exchange(name string, to fsys.Dir, as string) error {
 func (n *node) IsDir() bool { return n.kind == fs.ModeDir }
 
 func (f crashFolder) Link(name string, to fsys.Dir, as string) error {
+	if f.disk.crossesMounts(f.node, to.(crashFolder).node) {
+		return &fs.PathError{Op: "link", Path: as, Err: syscall.EXDEV}
+	}
 	n, err := f.get("link", name)
 	if err != nil {
 		return err

@@ -177,6 +177,9 @@ func testKilledAnywhere(t *testing.T, kills int, kind string) {
 	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	top := t.TempDir()
+	if stateIsApart() {
+		must(t, os.Symlink(filepath.Dir(newStateDir(t, top)), filepath.Join(top, "state")))
+	}
 	dir := filepath.Join(top, "out")
 	shared := "d1/foreign"
 	if kind == "swapping" { // everything in d1 is the version's

@@ -33,7 +33,7 @@ type bench struct {
 func newBench(t *testing.T) *bench {
 	t.Helper()
 	top := t.TempDir()
-	b := &bench{t: t, src: newFakeSource(), dir: filepath.Join(top, "out"), state: filepath.Join(top, "state")}
+	b := &bench{t: t, src: newFakeSource(), dir: filepath.Join(top, "out"), state: newStateDir(t, top)}
 	b.opt = Options{Prefix: "/p", Dir: b.dir, StateDir: b.state, Log: slog.New(slog.DiscardHandler)}
 	return b
 }

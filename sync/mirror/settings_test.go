@@ -37,10 +37,17 @@ func (b *bench) awaitVerdict() (t SettingsTrial) {
 	return t
 }
 
-// everything describes all below the test's directory except the savepoint: kinds, modes, contents and the targets of links.
+// everything describes all below the test's directories except the savepoint: kinds, modes, contents and the targets of links.
 func (b *bench) everything() map[string]string {
 	b.t.Helper()
-	all, top := map[string]string{}, filepath.Dir(b.state)
+	all := b.everythingIn(filepath.Dir(b.state))
+	maps.Copy(all, b.everythingIn(filepath.Dir(b.dir)))
+	return all
+}
+
+func (b *bench) everythingIn(top string) map[string]string {
+	b.t.Helper()
+	all := map[string]string{}
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == b.state {
 			return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"syncagent/sync/mirror/internal/fsys"
@@ -47,7 +48,7 @@ func (g *generations) retire(dir string) {
 // restoreGeneration moves a generation to its place again, unless it is there.
 func (g *generations) restoreGeneration(dir string) error {
 	err := g.state.With(func(state fsys.Dir) error { return state.Rename(g.state.Name(dir), g.dir.root.Dir, dir) })
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EXDEV) { // Linux compares the mounts before it looks for the name
 		return nil
 	}
 	return errors.Join(err, g.dir.root.Dir.Sync())

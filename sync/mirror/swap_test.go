@@ -328,6 +328,9 @@ func TestCommandsFindNoOldFile(t *testing.T) {
 		swap  Swap
 		trial bool
 	}{{SwapDirectory, false}, {SwapDirectory, true}, {SwapFiles, true}} {
+		if c.swap == SwapDirectory && c.trial && stateIsApart() {
+			continue // the rollback needs the old generation, which cannot leave its mount
+		}
 		b := newBench(t)
 		b.opt.Swap = c.swap
 		found := b.dir + ".found"
@@ -450,6 +453,7 @@ func privateRoot(t *testing.T) *bench {
 	b := swapBench(t)
 	top := filepath.Dir(b.dir)
 	must(t, os.Mkdir(b.dir, 0o700), os.Mkdir(b.state, 0o700), os.Chmod(b.state, 0o755), os.Chmod(top, 0o755), os.Chmod(filepath.Dir(top), 0o755))
+	must(t, os.Chmod(filepath.Dir(b.state), 0o755))
 	for at := top; at != "/"; at = filepath.Dir(at) {
 		if info, err := os.Stat(at); err != nil || info.Mode()&0o011 == 0 {
 			t.Skip("temporary directories are private")

@@ -106,8 +106,8 @@ The first fill of an empty directory is probed only with --once. These commands 
 paths from standard input.
 
 With --swap directory, all files change at once: the names in DIR are symbolic links through
-DIR/.syncagent-data to a directory with one state of PREFIX. The old one stays for 30s, unless
---state-dir is on another file system, or more users can enter it than DIR.
+DIR/.syncagent-data to a directory with one state of PREFIX. Other states can lie in hidden
+subdirectories of DIR, so do not use it for a program that reads all subdirectories.
 
 --triggers-dir names a directory of JSON files, named NAME or NAME.json, such as
 
