@@ -99,3 +99,37 @@ func TestConflictCopyHasTheModeOfItsPath(t *testing.T) {
 		}
 	}
 }
+
+func TestPrivateFileGivesNoGroupTheRightToWrite(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		mode         Mode
+		setting      fs.FileMode
+		preserve     bool
+		stored, want uint16
+	}{
+		"a new path":           {mode: ModePush, want: 0o640},
+		"a public path":        {mode: ModePush, stored: 0o644, want: 0o640},
+		"a former program":     {mode: ModePush, stored: 0o750, want: 0o640},
+		"a stricter path":      {mode: ModePush, stored: 0o600, want: 0o600},
+		"a stored mode":        {mode: ModePush, stored: 0o660, want: 0o660},
+		"the path has the bit": {mode: ModePush, stored: 0o664, want: 0o660},
+		"file_mode has it":     {mode: ModePush, setting: 0o664, stored: 0o644, want: 0o660},
+		"preserve_mode":        {mode: ModePush, preserve: true, want: 0o660},
+		"both":                 {mode: ModeBoth, want: 0o660},
+	} {
+		b := pushBench(t, c.mode)
+		b.opt.FileMode, b.opt.PreserveMode = c.setting, c.preserve
+		if c.stored != 0 {
+			b.src.write(putMode("/p/job", "1", c.stored))
+		}
+		before := len(b.src.log)
+		b.write("job", "2")
+		must(t, os.Chmod(b.path("job"), 0o660))
+		b.push()
+		b.push()
+		if got, writes := b.src.files["/p/job"].Mode, len(b.src.log)-before; got != c.want || writes != 1 {
+			t.Errorf("%s: mode %04o after %d writes, want %04o after one", name, got, writes, c.want)
+		}
+	}
+}

@@ -12,7 +12,7 @@ func TestPrivateFileStaysPrivateOnOtherHosts(t *testing.T) {
 	for _, c := range []struct {
 		file, setting fs.FileMode
 		preserve      bool
-	}{{file: 0o660}, {file: 0o750}, {file: 0o600, setting: 0o600}, {file: 0o640, setting: 0o600}, {file: 0o600, setting: 0o600, preserve: true}} {
+	}{{file: 0o640}, {file: 0o750}, {file: 0o600, setting: 0o600}, {file: 0o640, setting: 0o600}, {file: 0o600, setting: 0o600, preserve: true}} {
 		for _, mode := range []Mode{ModePush, ModeBoth} {
 			b := pushBench(t, mode)
 			b.opt.FileMode, b.opt.PreserveMode = c.setting, c.preserve

@@ -201,6 +201,11 @@ func withDefaults(o Options) Options {
 // fileMode returns the mode of a new file whose value has none.
 func (o *Options) fileMode() fs.FileMode { return cmp.Or(o.FileMode, tree.FileMode) }
 
+// withholdsGroupWrite reports whether nothing asks for groups to write the files on other hosts. In ModeBoth they edit them there.
+func (o *Options) withholdsGroupWrite() bool {
+	return o.Mode == ModePush && !o.PreserveMode && o.FileMode&0o020 == 0
+}
+
 // canHoldBack reports whether a change may have to wait, or may be refused.
 func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() }
 

@@ -363,7 +363,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	p := plan.Make(func(yield func(plan.Item) bool) {
 		for _, path := range paths {
 			s.work.Step()
-			i := plan.Item{Path: path, ChangedBy: s.todo.changedBy(path)}
+			i := plan.Item{Path: path, ChangedBy: s.todo.changedBy(path), NoGroupWrite: s.o.withholdsGroupWrite()}
 			i.Desired, i.HasDesired = s.desired.At(path)
 			i.Base, i.HasBase = s.j.Base(path)
 			s.stepper.Explain(&i)

@@ -36,6 +36,18 @@ func (i *Item) wouldBeExposed() bool {
 	return changed && i.OnDisk.Mode&othersRead == 0 && !i.storedPrivate()
 }
 
+// groupWrites is the permission bit for which cron, sshd and others ignore a file.
+const groupWrites = 0o020
+
+// offeredMode returns the mode of the file as other hosts would get it.
+func (i *Item) offeredMode() fs.FileMode {
+	private := i.OnDisk.Mode&othersRead == 0
+	if private && i.NoGroupWrite && i.Desired.SourceMode&groupWrites == 0 {
+		return i.OnDisk.Mode &^ groupWrites
+	}
+	return i.OnDisk.Mode
+}
+
 // NewMode returns the mode to publish with the file. 0 means that the path keeps its mode, or gets the usual mode if it is new. With
 // preserve, any mode that a user chose is published. Otherwise only a private or stricter mode is: a key must not become readable on other hosts.
 func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
@@ -47,17 +59,18 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	}
 	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
 	chosen := i.chmodded() && !i.OnDisk.EditTime().After(time.UnixMilli(i.Base.Version.HLC.Milli()))
+	mode := i.offeredMode()
 	switch {
 	case i.OnDisk.Forced.Valid:
 		return 0
 	case i.wouldBeExposed():
-		return uint16(cmp.Or(i.OnDisk.Mode, 0o400)) // a value cannot have the mode 0000
-	case i.OnDisk.Mode == old:
+		return uint16(cmp.Or(mode, 0o400)) // a value cannot have the mode 0000
+	case mode == old:
 		return 0
-	case preserve && chosen, !preserve && stricter(i.OnDisk.Mode, old):
-		return uint16(i.OnDisk.Mode)
+	case preserve && chosen, !preserve && stricter(mode, old):
+		return uint16(mode)
 	case preserve:
-		return filemode.Of(i.OnDisk.Mode, i.Desired.SourceMode)
+		return filemode.Of(mode, i.Desired.SourceMode)
 	}
 	return 0
 }

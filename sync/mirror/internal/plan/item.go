@@ -121,6 +121,7 @@ type Item struct {
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
+	NoGroupWrite     bool           // a private file does not add its group's write bit to the mode of the value
 }
 
 // WasThere reports whether the file is still as it was before the mirror's first run.
