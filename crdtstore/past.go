@@ -82,8 +82,7 @@ func (n *Snapshot) mayHaveHadValue(path record.Tag, first record.Version) (bool,
 
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if
 // that is known to be nothing, or has expired since; Size -1 if its history is gone. Rights are those of now. A Deleted item has
-// Renewed set if the path has a value with a TTL now that somebody renews, or that follows another one and expires within an hour:
-// a restore must leave that alone.
+// Renewed set if the path has a value with a TTL now, and either had one then or is being renewed: a restore must leave that alone.
 func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) error {
 	newer := func(_ string, shown schema.Shown) bool { return shown.Version.HLC.Milli() > since.UnixMilli() }
 	moment := n.compactedSince(since)
@@ -100,12 +99,14 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 		if err != nil || then.Deleted && now.Deleted || sameContent(&then, &now) {
 			return nil, err
 		}
-		continues := !now.Expires.IsZero() && (l.renewed || then.Expires.After(since))
-		if !then.Deleted || !continues {
+		if !then.Deleted || now.Expires.IsZero() {
 			return &then, nil
 		}
-		live, err := n.isLive(l, now.Expires)
-		if live {
+		stays := then.Expires.After(since) || l.thinned // a delete would not be the state of that time either
+		if !stays && l.renewed {
+			stays, err = n.isLive(l, now.Expires)
+		}
+		if stays {
 			then.Renewed = now.Version.HLC.Time()
 		}
 		return &then, err

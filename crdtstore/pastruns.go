@@ -54,6 +54,7 @@ func (n *Snapshot) findRuns(l *listed, slots []*view.Slot, moment past) (inRun b
 	}
 	inRun = expired && above.HasTTL() && (below != nil || above.Over(n.now))
 	if inRun {
+		l.thinned = !l.then.Has() || then >= view.KeepNewest // a compaction leaves no trace of what was dropped
 		l.then, l.renewed = below, true
 	}
 	return inRun, nil

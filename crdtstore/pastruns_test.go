@@ -83,3 +83,37 @@ func TestAge_RestoreDoesNotGuessBelowAPlainValue(t *testing.T) {
 		t.Errorf("a restore would delete the value: %+v", then)
 	}
 }
+
+// A certificate lasts for three hours, and each one has other content.
+func TestRestoreSparesTheSuccessorOfAValueThatWasLive(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		puts          int
+		every, moment time.Duration
+		spared        bool
+	}{
+		"replaced in time":            {puts: 3, every: 2 * time.Hour, moment: time.Hour, spared: true},
+		"replaced late":               {puts: 2, every: 5 * time.Hour, moment: time.Hour, spared: true},
+		"no value at that moment":     {puts: 2, every: 5 * time.Hour, moment: 4 * time.Hour},
+		"the first of many":           {puts: 20, every: 2 * time.Hour, moment: time.Hour, spared: true},
+		"the version is not held now": {puts: 20, every: 2 * time.Hour, moment: 9 * time.Hour, spared: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNet(t, 1)
+			a := n.startWithHistory("a", 0)
+			moment := a.AgentTime().Add(c.every + c.moment)
+			for i := range c.puts {
+				n.clock.advance(c.every)
+				a.write(Op{Path: "/cert", Value: []byte{byte(i)}, Expires: a.AgentTime().Add(3 * time.Hour)})
+			}
+			for _, when := range []string{"before", "after"} {
+				then := restored(t, a, moment)
+				if spared := !then.Renewed.IsZero(); !then.Deleted || spared != c.spared {
+					t.Errorf("%s a compaction: %+v, want spared %t", when, then, c.spared)
+				}
+				a.caughtUpNow()
+				a.compact()
+			}
+		})
+	}
+}

@@ -31,6 +31,7 @@ type listed struct {
 
 	replaced *view.Slot // for Changed: the nearest held version below slot, of any author; nil: none
 	renewed  bool       // for Changed: slot continues a run of renewals, or the moment lies inside one
+	thinned  bool       // for Changed: that run may have lost a version that was live at the moment
 }
 
 func (l *listed) place() (p view.Place) {

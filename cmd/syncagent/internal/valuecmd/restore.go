@@ -40,7 +40,7 @@ after a question; in a script, pass -y. TIME is an age such as 10m or 2d, a time
 as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second. A path
 whose history is gone stays as it is, and the exit code is 8. A value with a TTL that is being
 renewed, such as a live backend, is named and not deleted: it expires within an hour, or its last
-put repeated a value that had not expired.
+put repeated a value that had not expired, or its path had a value at TIME that has expired since.
 
 restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
 "syncagent ls --deleted" lists it. Other paths do not change.
