@@ -199,7 +199,7 @@ func TestDutiesWaitForNoLargeFile(t *testing.T) {
 		b.src.write(put("/p/grant", "x").until(time.Now().Add(time.Minute)), put("/p/key", "x"))
 		b.after(0, "ok 1.js=x grant=x key=x page=1")
 		b.deploy(Incoming{NoRoom: true})
-		b.src.write(put("/p/grant", "later"))
+		b.src.write(del("/p/grant"))
 		b.src.writeFor(Revoked, del("/p/key"))
 		b.after(0, "held 1.js=x grant=x page=1")
 		b.after(time.Minute, "held 1.js=x page=1")

@@ -10,6 +10,7 @@ import (
 
 // While a large value is on its way, the source may show half of a deploy. The directory then stays at its last good state, as it does
 // behind a change that waits for its turn. Rollouts and removals that were confirmed for all hosts wait too, since they may be that half.
+// The successors of expiring files do not: see delay_successors.go.
 
 // Delay says whether the changes of the source wait for a large value.
 type Delay uint8
@@ -30,6 +31,9 @@ func (s *Stepper) MayDelay() bool {
 func (s *Stepper) SetDelay(d Delay) {
 	s.delay = d
 	s.now.Delayed = nil
+	if d == NoDelay {
+		s.successors = nil
+	}
 }
 
 // Stalled reports whether the next plan waits for room.
@@ -62,17 +66,28 @@ func (s *Stepper) waitsThoughExempt(i plan.Item) bool {
 	return why != Revoked && why != Renewed && !s.confirmed[i.Path]
 }
 
+// delayable returns the items that a delay applies to, unless they go ahead.
+func (s *Stepper) delayable(all *parts) []plan.Item {
+	exempt, _ := partition(all.exempt, s.waitsThoughExempt)
+	return slices.Concat(all.change, all.asideItems, exempt)
+}
+
+// delayed returns the items that wait during a delay.
+func (s *Stepper) delayed(all *parts) []plan.Item {
+	return slices.DeleteFunc(s.delayable(all), all.goesAhead)
+}
+
 // delays reports whether a part of a plan has to wait. A change that an operator has confirmed on this host does not.
 func (s *Stepper) delays(all *parts, turn Turn) bool {
 	if s.delay == NoDelay || (turn.Confirmed && !all.accepted()) {
 		return false
 	}
-	return len(all.change)+len(all.asideItems) > 0 || slices.ContainsFunc(all.exempt, s.waitsThoughExempt)
+	return len(s.delayed(all)) > 0
 }
 
 // refusalWhileDelayed returns why a step was refused, if a delay puts off its retry.
-func (s *Stepper) refusalWhileDelayed(st step) string {
-	if s.delay == NoDelay {
+func (s *Stepper) refusalWhileDelayed(all *parts, st step) string {
+	if !s.delays(all, Turn{}) {
 		return ""
 	}
 	if r, refused := s.recordedRefusal(st); refused {
@@ -89,33 +104,38 @@ func (s *Stepper) advanceUnguarded(ctx context.Context, p plan.Plan) (more bool,
 			return false, err
 		}
 		if s.delays(&all, Turn{}) {
-			return s.advanceDelayed(ctx, p, all, "")
+			return s.advanceDelayed(ctx, p, all, Turn{Take: true}, "")
 		}
 	}
 	return false, s.applyStep(ctx, p, step{items: p.Changes()})
 }
 
 // advanceDelayed takes the steps that wait for no large value. Refusal says why the change would stay behind anyway.
-func (s *Stepper) advanceDelayed(ctx context.Context, p plan.Plan, all parts, refusal string) (more bool, err error) {
-	waiting := slices.Concat(all.change, all.asideItems)
-	var passing []plan.Item
-	for _, i := range all.exempt {
-		if s.waitsThoughExempt(i) {
-			waiting = append(waiting, i)
-		} else {
-			passing = append(passing, i)
+func (s *Stepper) advanceDelayed(ctx context.Context, p plan.Plan, all parts, turn Turn, refusal string) (more bool, err error) {
+	waiting := s.delayed(&all)
+	all.exempt, _ = partition(all.exempt, func(i plan.Item) bool { return !s.waitsThoughExempt(i) || all.goesAhead(i) })
+	exempt, duties := all.partialSteps(false)
+	ahead := s.aheadStep(all, duties, turn)
+	aheadRefusal := s.refusalOf(ahead)
+	if ahead.forced || (turn.Take && refusal == "" && aheadRefusal == "") {
+		if more, err := s.advanceAhead(ctx, p, ahead); more || err != nil {
+			return more, err
 		}
 	}
-	all.exempt = passing
-	exempt, duties := all.partialSteps(false)
 	if len(exempt.items) > 0 && !s.tried.exempt && s.refusalOf(exempt) == "" {
 		s.tried.exempt = true
-		return true, s.applyPart(ctx, p, exempt)
+		err := s.applyPart(ctx, p, exempt)
+		s.noteRollout(all, exempt)
+		return true, err
+	}
+	if more, err := s.advanceSuccessorsAside(ctx, p, all, duties); more || err != nil {
+		return more, err
 	}
 	if err := s.applyPart(ctx, p, duties); err != nil {
 		return false, err
 	}
 	s.leaveBehind(all, refusal, exempt)
+	s.leaveAhead(all, aheadRefusal)
 	s.leaveAside(all.asideItems)
 	s.noteDelayed(waiting...)
 	s.o.Gate.endTurn(s.delay == LongDelay) // other hosts go on, and may have refused the change when there is room

@@ -253,7 +253,7 @@ func (g *Gate) endTurn(partial bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if partial && !g.final {
-		g.cleared = nil
+		g.cleared, g.turns = nil, nil
 	}
 }
 

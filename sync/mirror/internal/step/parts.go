@@ -44,6 +44,8 @@ type parts struct {
 	lastGood []plan.Item
 	// back undoes a rollout that had replaced other versions than the source shows. It comes before any decision about the change.
 	back step
+	// ahead has the paths that wait for no large value, see delay_successors.go.
+	ahead layout.Set
 
 	// See aside.go. What is set aside is not in change and differences.
 	aside      []difference
@@ -100,6 +102,7 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 		}
 	}
 	all.differences = s.itemDifferences(all.change)
+	s.findSuccessors(&all)
 	var back []plan.Item
 	if len(before) > 0 && !s.tried.back {
 		back, err = s.undo(ctx, all.change, before)

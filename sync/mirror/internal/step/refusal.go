@@ -127,8 +127,9 @@ func (s *Stepper) NoteAttempt(isDown func() bool) error {
 	if !s.o.Waves || s.step.forced {
 		return nil
 	}
-	s.step.down = s.step.aside && isDown()
-	if s.step.change == "" || s.step.aside || s.fills {
+	onTop := s.step.aside || s.step.ahead
+	s.step.down = onTop && isDown()
+	if s.step.change == "" || onTop || s.fills {
 		return s.o.Journal.TryOther()
 	}
 	return s.o.Journal.Try(journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, s.o.Journal.Summary(), isDown), Last: true})
@@ -169,7 +170,7 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 // Refuse records that the step under way was refused, in one line with n.
 func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
 	s.refusal, s.refusedNow[r.State] = r.Why, true
-	if s.step.whole {
+	if s.step.whole || s.step.ahead {
 		return s.o.Journal.Refuse(r, n)
 	}
 	return s.o.Journal.RefusePart(r, n)

@@ -93,6 +93,9 @@ func (s *Stepper) takeReleased(ctx context.Context, all *parts) error {
 		return nil
 	}
 	turns, confirmed := s.o.Gate.releasedValues(), s.o.Gate.Pending().Decision.Confirmed
+	if s.Stalled() && !confirmed { // no turn outlasts a wait for room
+		return nil
+	}
 	known := turns.version
 	if confirmed {
 		turns, known = setOf(s.asked.differences), ParseValues(s.asked.madeOf).at

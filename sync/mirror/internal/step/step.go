@@ -3,7 +3,7 @@
 // steps apply on top of that:
 //
 //	part     what is in it                                              waits for waves  commands can refuse it
-//	change   all other differences; only released.go splits them        yes              yes
+//	change   all other differences; see released.go and delay.go        yes              yes
 //	aside    values with a TTL behind a stopped change, see aside.go    yes              yes
 //	exempt   rollouts, confirmed removals, the value before a           no               yes
 //	         revoked one
@@ -107,8 +107,9 @@ type Stepper struct {
 	mayGoBack   bool // the journal has a last good state, which is taken if a newer one is refused
 	skipsRefill bool // see SkipRefill
 
-	delay Delay // of the last plan
-	split bool  // a rollout hides a part of the change in the last plan
+	delay      Delay      // of the last plan
+	successors layout.Set // of expiring files in that plan, if it has a delay
+	split      bool       // a rollout hides a part of the change in the last plan
 
 	began      time.Time           // of the session
 	plannedAt  time.Time           // when the last plan began
@@ -204,10 +205,11 @@ type step struct {
 	forced   bool   // no command can refuse it
 	whole    bool   // it ends at the state of the source, apart from what is set aside
 	aside    bool   // it adds values that are set aside
+	ahead    bool   // it adds the part of a change that waits for no large value; a refusal counts for that change
 	interim  bool   // see IsInterim
 	drops    bool   // it only removes values with a TTL
 	unprobed bool   // see DropsWhileDown
-	down     bool   // with aside: the service did not work before it
+	down     bool   // with aside or ahead: the service did not work before it
 	change   string // digest of the change in it
 	values   Values // of its text, if another one may have been composed since
 }
@@ -216,6 +218,7 @@ type step struct {
 type attempts struct {
 	whole, exempt, back bool
 	aside               string // the change in that step; empty: it was not tried
+	ahead               string // the state that this step leads to; empty: it was not tried
 	repaired            bool   // the whole step has passed, and has left values aside
 	refusal             string // why the whole step was refused
 	stopped             bool   // the pass left something undone because of a refusal
@@ -259,7 +262,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		refusal = s.refusalOf(whole)
 	}
 	if refusal == "" {
-		refusal = s.refusalWhileDelayed(whole)
+		refusal = s.refusalWhileDelayed(&all, whole)
 	}
 	s.split = len(all.change) > 0 && s.hidesPartOfChange()
 	if why := s.Held(); why != "" {
@@ -275,7 +278,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		return false, err
 	}
 	if s.delays(&all, turn) {
-		return s.advanceDelayed(ctx, p, all, refusal)
+		return s.advanceDelayed(ctx, p, all, turn, refusal)
 	}
 	whole.forced = turn.Confirmed || restores || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole

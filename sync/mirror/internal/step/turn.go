@@ -38,7 +38,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 			s.tried.stopped = true
 		}
 	}
-	if len(all.change) > 0 && len(all.exempt) > 0 {
+	if len(all.change) > 0 || s.delay != NoDelay { // else what is exempt is the whole step
 		refuse(all.exempt, s.refusalOf(exempt))
 	}
 	refuse(slices.Concat(all.change, all.exempt), refusal)
