@@ -134,6 +134,9 @@ func TestCheckSeesEachFileOnce(t *testing.T) {
 	t.Parallel()
 	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
 		for _, inPlace := range []bool{false, true} {
+			if swap == SwapDirectory && inPlace && stateIsApart() {
+				continue // the old generation may have to return, and cannot leave its mount
+			}
 			b := newBench(t)
 			b.opt.Swap, b.opt.CheckInPlace = swap, inPlace
 			seen := b.dir + ".seen"

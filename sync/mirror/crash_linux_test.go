@@ -53,6 +53,10 @@ var crashCases = []crashCase{
 	{name: "swap", opt: func(o *Options) { o.Swap = SwapDirectory }},
 	{name: "swap rolled back", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") }, stays: true, shows: true},
 	{
+		name: "both rolled back across mounts", opt: func(o *Options) { o.Mode, o.Trial = ModeBoth, shell("false") },
+		stays: true, shows: true, apart: true,
+	},
+	{
 		name: "swap rolled back across mounts", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") },
 		stays: true, shows: true, apart: true,
 	},

@@ -274,7 +274,12 @@ func watchStates(t *testing.T, dir string) (stop func()) {
 			}
 			at := fmt.Sprintf("/proc/self/fd/%d/", open.Fd())
 			got, err := readTree(at)
+			opened, _ := open.Stat()
+			live, _ := os.Stat(open.Name())
 			_ = open.Close()
+			if stateIsApart() && !os.SameFile(opened, live) {
+				continue // a generation that cannot leave its mount is removed before the trigger runs
+			}
 			if len(got) == 0 && err == nil {
 				time.Sleep(time.Millisecond) // the first, which is empty
 				continue

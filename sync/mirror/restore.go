@@ -214,7 +214,8 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 	if err := errors.Join(rs.dir.files().Observe(&i), rs.dir.files().Observe(&old), saved.Observe(&kept)); err != nil {
 		return err
 	}
-	backAlready := old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase && !i.OnDisk.SameAsBase
+	onlyFileIsOld := old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase
+	backAlready := i.Edited() && (onlyFileIsOld || rs.hasContentOf(kept, saved))
 	switch {
 	case t.Saved && kept.OnDisk.Kind == plan.Absent && !old.OnDisk.SameAsBase:
 		return errLost
@@ -242,6 +243,17 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 		_ = rs.dir.files().Discard(temp) // the sweep will find it
 	}
 	return err
+}
+
+// hasContentOf reports whether a file has the content of its backup. On another mount that is a copy, so only the content tells a file
+// that is back from an edit.
+func (rs *restorer) hasContentOf(backup plan.Item, saved *tree.Tree) bool {
+	if backup.OnDisk.Kind != plan.Regular {
+		return false
+	}
+	content, err := saved.Sum(backup.Path, backup.OnDisk.Fingerprint)
+	i := plan.Item{Path: backup.Path, Base: content, HasBase: true}
+	return err == nil && rs.dir.files().Observe(&i) == nil && i.OnDisk.SameAsBase
 }
 
 // makeOldDirs makes the directories of the files that are put back.

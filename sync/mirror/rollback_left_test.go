@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -71,6 +73,10 @@ func (b *mishapBench) command(context.Context, trigger.Command, []byte, []string
 // loseBackup removes the previous files, or the previous generation.
 func (b *mishapBench) loseBackup() {
 	kept, _ := filepath.Glob(filepath.Join(b.state, "*"))
+	if b.opt.Swap == SwapDirectory && stateIsApart() {
+		kept, _ = filepath.Glob(b.path(layout.GenerationPrefix + "*"))
+		kept = slices.DeleteFunc(kept, func(dir string) bool { return dir == b.shownDir() })
+	}
 	lost := 0
 	for _, path := range kept {
 		if info, err := os.Stat(path); err == nil && info.IsDir() && os.RemoveAll(path) == nil {

@@ -103,7 +103,8 @@ func TestRestoreLeavesNoTraceOfATrial(t *testing.T) {
 			}
 			for _, changed := range []bool{true, false} { // a crash may repeat it
 				r, err := StateDir(b.state).Restore()
-				if err != nil || len(r.Left) > 0 || r.Changed != changed {
+				copiesAgain := !changed && stateIsApart() // only a hard link shows that a file is back
+				if err != nil || len(r.Left) > 0 || (r.Changed != changed && !copiesAgain) {
 					t.Errorf("%+v, %v", r, err)
 				}
 				if got := b.everything(); !maps.Equal(got, want) {
