@@ -124,3 +124,19 @@ func TestServiceDoesNotClashWithItself(t *testing.T) {
 	must(t, h.look())
 	wantText(t, h.report().NotRun, "to hand it back, run `syncagent services remove a`")
 }
+
+func TestSystemdIsReloadedOnceAfterNewUnits(t *testing.T) {
+	const outdatedByNewUnits = `case "$*" in
+*" enable "*) [ -e "$0.$5" ] || { : >"$0.$5"; echo yes >"$0.outdated"; } ;;
+*NeedDaemonReload*) read -r word <"$0.outdated"; echo "$word" ;;
+daemon-reload) echo no >"$0.outdated" ;;
+esac
+`
+	h := newHost(t, "")
+	must(t, os.WriteFile(h.dir+"/systemctl", []byte(fakeSystemctl+outdatedByNewUnits), 0o700))
+	must(t, h.take(signed(1, "a", "b")))
+	log, err := os.ReadFile(h.dir + "/systemctl.log")
+	if n := strings.Count(string(log), "daemon-reload"); n != 1 {
+		t.Errorf("%d reloads, %v:\n%s", n, err, log)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
@@ -47,6 +48,9 @@ func (m *memory) adoptUnits() error {
 func (h *host) makeUnits(ctx context.Context, startAll bool) (err error) {
 	for i := range h.Services {
 		err = errors.Join(err, h.makeUnit(ctx, &h.Services[i], startAll))
+	}
+	if startAll {
+		reloadIfOutdated(ctx, h.Services)
 	}
 	return err
 }
@@ -88,7 +92,20 @@ func (h *host) startUnits(ctx context.Context, all []Definition) error {
 			return culpritError{err, &all[i]}
 		}
 	}
+	reloadIfOutdated(ctx, all)
 	return nil
+}
+
+// reloadIfOutdated makes up for the reloads that enabling some units has skipped. Until then a newer systemd warns that every unit of the
+// host has changed on disk. The services run in any case, so errors do not count.
+func reloadIfOutdated(ctx context.Context, enabled []Definition) {
+	if len(enabled) == 0 {
+		return
+	}
+	outdated, _ := systemd.Ctl(ctx, "show", "--property=NeedDaemonReload", "--value", enabled[0].Unit())
+	if strings.TrimSpace(outdated) == "yes" {
+		_, _ = systemd.Ctl(ctx, "daemon-reload")
+	}
 }
 
 // startUnit has a unit run with the settings of its definition.
