@@ -187,11 +187,15 @@ func mirrorColour(m *apiv1.Mirror) cli.Colour {
 	return cli.Yellow
 }
 
-// outputRows returns the last lines that a command printed, where it says why it failed.
+// outputRows returns the last lines that a command printed, where it says why it failed. The first line stays too, since it dates
+// a refusal that is over.
 func outputRows(output string) (rows [][]string) {
 	const most = 10
 	lines := strings.Split(strings.TrimSpace(output), "\n")
-	for _, line := range lines[max(0, len(lines)-most):] {
+	if cut := len(lines) - most; cut > 1 {
+		lines = slices.Replace(lines, 1, cut, "...")
+	}
+	for _, line := range lines {
 		line = visible(line)
 		if line != "" {
 			rows = append(rows, []string{"", "  | " + line})

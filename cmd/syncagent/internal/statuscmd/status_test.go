@@ -32,3 +32,10 @@ func TestOrderOfStatus(t *testing.T) {
 		}
 	}
 }
+
+func TestLongOutputKeepsTheLineThatDatesIt(t *testing.T) {
+	rows := outputRows("at 10:00:00 a change was refused\n" + strings.Repeat("noise\n", 30) + "the cause")
+	if len(rows) != 12 || !strings.Contains(rows[0][1], "10:00:00") || !strings.Contains(rows[11][1], "the cause") {
+		t.Errorf("%q", rows)
+	}
+}
