@@ -133,6 +133,9 @@ func (d *diagnosis) reached(target string, results []reached) {
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	case errors.Is(results[0].err, errNoHandshake):
 		unreachable("bootstrap", handshakeHint, "%s does not answer (%s)", target, strings.Join(faults, "; "))
+	case errors.As(results[0].err, new(*net.DNSError)):
+		unreachable("bootstrap", "is the name right? The agent looks only in /etc/hosts and DNS, not in mDNS (.local) or other modules of nsswitch.conf",
+			"%s does not answer (%s)", target, strings.Join(faults, "; "))
 	default:
 		unreachable("bootstrap", "is an agent running there, is the name right, does a firewall let TCP and UDP through?", "%s does not answer (%s)",
 			target, strings.Join(faults, "; "))

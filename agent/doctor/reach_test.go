@@ -134,3 +134,12 @@ func TestDoctorInAShop(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorSaysWhereNamesAreLookedUp(t *testing.T) {
+	d := diagnosis{config: config.Default()}
+	d.config.Bootstrap = []string{"web1.local:7424"}
+	d.bootstrap(t.Context(), func(context.Context, string, string) (string, error) { return "", &net.DNSError{IsNotFound: true} })
+	if len(d.findings) != 1 || !strings.Contains(d.findings[0].Hint, "/etc/hosts and DNS") {
+		t.Errorf("%+v", d.findings)
+	}
+}

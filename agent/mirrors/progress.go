@@ -209,7 +209,7 @@ func whyUnmanaged(f *fileState) string {
 	if f.Fault != "" && f.FaultOf.IsZero() && !f.Kind.Holds() { // the text of a hold may name other paths
 		return "the file is still there: " + f.Fault
 	}
-	return "the file is still there, because the mirror did not write it: remove it on that host"
+	return "the file is still there, because the mirror did not write it: remove it on that host, or exclude it"
 }
 
 // targetsOf returns a list in which the paths that rollouts change stand for the paths of those rollouts, as in rolloutProgress.
