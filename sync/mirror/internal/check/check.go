@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/sandbox"
@@ -25,6 +26,9 @@ const stagedVariable = "SYNCAGENT_STAGED"
 
 // maxScript is the size in bytes of the largest script that is read.
 const maxScript = 64 << 20
+
+// mountsPerSecond is how many files a busy host shows in a view each second. That time is not the check's.
+const mountsPerSecond = 500
 
 // Runner is trigger.Command.Run, or stands for it in tests.
 type Runner func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
@@ -143,6 +147,7 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	defer view.Clean()
 	c := j.Command
 	c.Via = sandbox.Launcher()
+	c.Timeout += time.Duration(len(view.Put)/mountsPerSecond) * time.Second
 	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
 		return r, errors.New("no mount namespace: " + notStarted.Err.Error())

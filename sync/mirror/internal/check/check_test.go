@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
@@ -57,6 +58,21 @@ func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
 		r, blind := j.Staged(t.Context(), sandbox.Spec{Dir: dir, Next: "next"})
 		if r.Err != nil || (blind == "denied") != wantBlind {
 			t.Errorf("%s: error %v, blind: %q", command, r.Err, blind)
+		}
+	}
+}
+
+func TestMountsOfALargeChangeDoNotUseUpTheTimeout(t *testing.T) {
+	for files, want := range map[int]time.Duration{1: time.Second, 10_000: 21 * time.Second} {
+		var got time.Duration
+		j := Job{Command: trigger.Command{Args: []string{"true"}, Timeout: time.Second}}
+		j.Runner = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+			got = c.Timeout
+			return trigger.Result{}
+		}
+		j.Private(t.Context(), sandbox.Spec{Dir: t.TempDir(), Put: make([]string, files)})
+		if got != want {
+			t.Errorf("%d files: %v, want %v", files, got, want)
 		}
 	}
 }
