@@ -37,7 +37,8 @@ func reloadStages() []stage {
 		}
 	}
 	files := []job{{"many files, syncagent", 3 * time.Minute, agentsManyFiles}, {"many files, locally", time.Minute, localManyFiles}}
-	return []stage{{oneValue, inTurns}, {template, inTurns}, {files, inTurns}, {[]job{single("watches", 1, 1, besideWatches)}, once}}
+	deploy := []job{{"import with a wait", time.Minute, agentsDeploy}}
+	return []stage{{oneValue, inTurns}, {deploy, inTurns}, {template, inTurns}, {files, inTurns}, {[]job{single("watches", 1, 1, besideWatches)}, once}}
 }
 
 // localManyFiles does what a mirror of many files cannot avoid, in the plainest way.

@@ -39,6 +39,7 @@ func (r results) tables(n sizes) string {
 	alone := func(work, ours, local string) { row(work, ours, "", "", "", local) }
 
 	table("From a change to a reloaded application", "work", "syncagent", "etcd", "Consul", consulTemplate, noStore)
+	alone(fmt.Sprintf("a whole `import --delete --wait all --for triggered` to %d hosts, one of %d files changed", n.few, siteFiles), ms("deploy"), "")
 	alone(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "")
 	alone("the same as an import", ms("import"), "")
 	alone("the same, a put that nobody waits for", ms("default"), "")
