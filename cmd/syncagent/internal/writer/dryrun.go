@@ -20,22 +20,7 @@ func (w *Writer) CheckRights(ctx context.Context, paths ...string) error {
 // only read is right as it is.
 func (w *Writer) warnIfDenied(ctx context.Context) error {
 	defer w.planned.Close()
-	var paths []string
-	ask := func() error {
-		err := w.CheckRights(ctx, paths...)
-		paths = nil
-		return err
-	}
-	err := w.planned.Each(func(path string) error {
-		paths = append(paths, path)
-		if len(paths) < maxBatchPaths {
-			return nil
-		}
-		return ask()
-	})
-	if err == nil && len(paths) > 0 {
-		err = ask()
-	}
+	err := w.planned.eachChunk(maxBatchPaths, func(paths []string) error { return w.CheckRights(ctx, paths...) })
 	if api.CodeOf(err) != api.CodeDenied {
 		return err
 	}

@@ -69,6 +69,22 @@ func (s *Spool) Each(fn func(line string) error) error {
 	return nil
 }
 
+// eachChunk is Each for up to so many lines at a time.
+func (s *Spool) eachChunk(size int, fn func(lines []string) error) error {
+	var chunk []string
+	left := s.Count
+	return s.Each(func(line string) error {
+		chunk = append(chunk, line)
+		left--
+		if len(chunk) < size && left > 0 {
+			return nil
+		}
+		err := fn(chunk)
+		chunk = nil
+		return err
+	})
+}
+
 // Close frees the file, and leaves the spool empty.
 func (s *Spool) Close() {
 	if s.file != nil {
