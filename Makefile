@@ -103,6 +103,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./cmd/syncagent/internal/lives -timeout 0 -lives=50
 	$(GO) test ./cmd/syncagent/internal/lives -timeout 0 -lives=5 -lives.steps=200
 	$(GO) test ./cmd/syncagent/internal/lives -timeout 0 -run '^TestG14_Hub' -shops=8 -outage=1h
+	$(GO) test ./cmd/syncagent/internal/lives -timeout 0 -run '^TestRacingDeploys' -races=100
 	$(GO) test ./sync/mirror -timeout 0 -run '^Test(G8|Model)' -v -mirror.every=1 -mirror.images=200 -mirror.long=10m -mirror.rounds=20
 	$(GO) test ./acl ./agent/index ./sync/template ./sync/mirror/... -count=1
 	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_Simulated' -hosts.seeds=200

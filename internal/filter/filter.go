@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
 // Filter holds parsed patterns. The zero value selects everything.
@@ -174,6 +175,23 @@ func matchAny(patterns [][]string, segments []string) bool {
 // Escape returns a pattern that matches only this name or path.
 func Escape(name string) string {
 	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "?", "\\?", "[", "\\[", " ", "[ ]", ",", "[,]").Replace(name)
+}
+
+// Exactly returns a pattern for one relative path, which New does not also read as relative to one of these roots.
+func Exactly(rel string, roots ...string) string {
+	pattern := "/" + Escape(rel)
+	belowRoot := func(root string) bool {
+		return root != "/" && strings.HasPrefix(pattern, strings.TrimSuffix(root, "/")+"/")
+	}
+	if !slices.ContainsFunc(roots, belowRoot) {
+		return pattern
+	}
+	_, size := utf8.DecodeRuneInString(rel) // a class of one character matches the same, and is another text
+	first := rel[:size]
+	if strings.Contains(`\^!-]`, first) {
+		first = `\` + first
+	}
+	return "/[" + first + "]" + Escape(rel[size:])
 }
 
 // OnlyName returns the name in the root if include patterns select just one, as for a single file. Otherwise it returns "".

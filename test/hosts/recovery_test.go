@@ -52,7 +52,7 @@ func TestRecovery(t *testing.T) {
 			begins: "web3$ systemctl stop", then: "web3: syncagent get /conf/a | grep kept",
 			before: "lab: cp -a /mnt/web1/root/etc/syncagent/. /mnt/web3/root/etc/syncagent/\nweb3: systemctl start syncagent\nweb1: syncagent token",
 		},
-		example{begins: "syncagent export /certs old/", on: "web1", before: "web1: syncagent backup /var/backups/syncagent; syncagent put /certs/web/tls.crt new", then: "web1: ! syncagent get /certs/web/tls.crt"},
+		example{begins: "syncagent export /certs old.tar", on: "web1", before: "web1: syncagent backup /var/backups/syncagent; syncagent put /certs/web/tls.crt new", then: "web1: ! syncagent get /certs/web/tls.crt"},
 		example{begins: "syncagent export / /var/tmp/production.jsonl", on: "web1"},
 		example{
 			begins: "syncagent init --name test1", on: "web2", before: "lab: cp /mnt/web1/root/var/tmp/production.jsonl /mnt/web2/root/var/tmp/",

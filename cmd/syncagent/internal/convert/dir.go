@@ -83,6 +83,13 @@ func (d Dir) Shelter(name string) string {
 	return filepath.Join(d.name, dir)
 }
 
+// Names is Read without opening any file, so the values have neither content nor permission bits.
+func (d Dir) Names(fn func(*Value) error) error {
+	return d.walk(func(name string, err error) error {
+		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
+	})
+}
+
 // Count returns how many files Read will find.
 func (d Dir) Count() (n int) {
 	_ = d.walk(func(string, error) error { n++; return nil }) // Read returns the errors

@@ -43,8 +43,9 @@ func Export(env *cli.Env) *cobra.Command {
 --format says tar.
 
 Names are relative to PREFIX, so that "import DEST PREFIX" restores the values. Files get the
-mode of their value, or 0600. A path with other paths below it cannot be a file: in a directory
-or tar file it is left out and reported, and the exit code is 8.
+mode of their value, or 0600 if it has none. Importing a directory back makes such values private;
+a tar file and JSON lines keep them as they are. A path with other paths below it cannot be a
+file: in a directory or tar file it is left out and reported, and the exit code is 8.
 
 --format env writes NAME="VALUE" for EnvironmentFile= of systemd, or for a shell. In the names,
 / . and - become _. What cannot be a variable is left out and reported in the same way.
@@ -211,7 +212,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		bar = env.NewProgress("exporting", "paths")
 		bar.Set(0, total)
 	}
-	written, left := 0, 0
+	written, left, modeless := 0, 0, 0
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		if err := ctx.Err(); err != nil {
@@ -238,6 +239,9 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			return nil
 		}
 		written++
+		if e.Mode == nil {
+			modeless++
+		}
 		if in.Failed == nil {
 			faulty = err
 		}
@@ -269,6 +273,10 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	incomplete := rest.report()
 	if dest != "-" {
 		env.Note("%d exported", written)
+	}
+	if as == formatDir && modeless > 0 {
+		env.Note("%s without a mode got 0600, so importing this directory back makes public values private; an export to a tar file does not",
+			api.Counted(modeless, "value"))
 	}
 	if left > 0 {
 		return api.Errorf("partly", "left out %s", api.Counted(left, "path")).WithHint("the reasons are listed above")

@@ -34,8 +34,9 @@ is standard input. The format is detected, or given with --format:
 The mode of a file is imported unless it is 0644 or 0664, the usual mode of new files, or 0666
 or 0777, as on disks without modes. Then the path keeps its mode; if it has none, mirrors use
 their file_mode. 0775 counts as 0755. An archive from git only says which files are executable.
-A warning names the paths whose mode becomes wider. Values from Vault and from Secrets get 0600
-if the path has no mode. --mode gives all values one mode instead.
+A warning names the paths whose mode becomes wider, and the public ones that become private.
+Values from Vault and from Secrets get 0600 if the path has no mode. --mode gives all values one
+mode instead.
 
 The protection of a private directory, or of a private env or YAML file, is not stored. Import
 warns about such values, and --diff hides their content. --mode 0600 keeps them private.
@@ -50,6 +51,12 @@ has them already.
 --delete also deletes the paths below PREFIX that are not in DIR. The paths of files that
 were left out or could not be read stay. It writes nothing if PREFIX has other paths that this
 host may not read, or still waits for, unless the patterns leave out their directory.
+If the input is the stored tree at another depth, as from one directory too high, --delete needs
+-y. Without it the import fails and deletes nothing; of a directory it writes nothing either.
+
+After --wait, the import compares PREFIX with the input again. If a path differs because of an
+earlier write that the import had not seen, the exit code is 7: repeat the command. Later writes
+only cause a warning.
 
 If a tar file or JSON lines end early, what came before may be written (exit code 8), but nothing
 is deleted. If a path appears twice, the last value wins. An object in JSON lines has at most
@@ -68,8 +75,8 @@ var importFormats = append([]string{formatDir}, convert.Names()...)
 type importOptions struct {
 	writer.Options
 	writer.ImportOptions
-	watch, follow bool
-	format, mode  string
+	watch        bool
+	format, mode string
 }
 
 // Import returns the command `syncagent import`.
@@ -90,15 +97,15 @@ func Import(env *cli.Env) *cobra.Command {
 		RunE: cli.RunWith(env, runImport, &o),
 	}
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
-	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty")
+	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty or seems to be at the wrong depth")
 	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be written and deleted, but change nothing")
 	o.ImportOptions.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "continue, and follow all changes in DIR")
-	cmd.Flags().BoolVar(&o.follow, "follow-links", false, "follow symbolic links in DIR, even to files outside of it")
+	cmd.Flags().BoolVar(&o.FollowLinks, "follow-links", false, "follow symbolic links in DIR, even to files outside of it")
 	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
-	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600")
+	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; default removes the stored mode")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
@@ -139,6 +146,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if err != nil {
 		return err
 	}
+	defer i.Close()
 	copied := i.Copy(ctx, in)
 	if errors.Is(copied, convert.ErrInput) {
 		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix))) // an input that was interrupted is not invalid
@@ -149,6 +157,9 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	}
 	if late := w.Await(ctx); late != nil {
 		return late
+	}
+	if mixed := i.Verify(ctx); mixed != nil {
+		return mixed
 	}
 	if !o.watch {
 		return err
@@ -169,11 +180,11 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		return in, err
 	}
 	if dir {
-		files, err := convert.OpenDir(name, o.follow)
+		files, err := convert.OpenDir(name, o.FollowLinks)
 		if err != nil {
 			return in, cli.ReadFailure("directory", name, err)
 		}
-		in = writer.Input{Read: files.Read, Count: files.Count, Close: files.Close}
+		in = writer.Input{Read: files.Read, Names: files.Names, Count: files.Count, Close: files.Close}
 		if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
 			in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
 		}
@@ -199,14 +210,18 @@ func (o *importOptions) parseMode() error {
 	if o.mode == "" {
 		return nil
 	}
+	if o.mode == "default" {
+		o.Mode = new(uint32(0))
+		return nil
+	}
 	if err := api.CheckDecimalMode(o.mode); err != nil {
 		return cli.Usagef("--mode %v", err)
 	}
 	bits, err := api.ParseMode(o.mode)
 	if err != nil || bits == 0 {
-		return cli.Usagef("--mode: want permission bits in octal such as 0600, at most 0777")
+		return cli.Usagef("--mode: want permission bits in octal such as 0600, at most 0777, or default")
 	}
-	o.Mode = uint32(bits)
+	o.Mode = new(uint32(bits))
 	return nil
 }
 
@@ -241,7 +256,7 @@ func (o *importOptions) checkInput(name string, dir bool) error {
 		return cli.NeedsLinux("--watch")
 	case o.watch && !dir:
 		return cli.Usagef("--watch needs a directory, not %s", name)
-	case o.follow && !dir:
+	case o.FollowLinks && !dir:
 		return cli.Usagef("--follow-links needs a directory, not %s", name).WithHint("for an archive, tar -h stores what links lead to")
 	}
 	return nil

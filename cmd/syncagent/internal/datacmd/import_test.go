@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"archive/tar"
 	"bytes"
 	"io"
 	"slices"
@@ -36,5 +37,21 @@ func TestImportKeepsWhatOthersAddMeanwhile(t *testing.T) {
 	}
 	if got := agent.Paths(); !slices.Equal(got, []string{"/app/a", "/app/new"}) {
 		t.Errorf("the store has %s", got)
+	}
+}
+
+func TestImportWithDeleteDoesNotKeepAStream(t *testing.T) {
+	agent := clitest.NewAgent()
+	agent.Set(&apiv1.Entry{Path: "/app/a", Version: "1"})
+	agent.Set(&apiv1.Entry{Path: "/app/b", Version: "1"})
+	const size = 64 << 20
+	var header bytes.Buffer
+	if err := tar.NewWriter(&header).WriteHeader(&tar.Header{Name: "large", Mode: 0o644, Size: size}); err != nil {
+		t.Fatal(err)
+	}
+	in := newEndless(header.String(), size, string(make([]byte, 1024)))
+	run(t.Context(), []string{"--socket", clitest.ServeKV(t, agent), "import", "-", "/app", "--delete"}, in, io.Discard, t.Output())
+	if len(agent.Paths()) > 0 || in.peak > size/2 { // the fake agent refuses large values, after it has read them
+		t.Errorf("the store has %s, after a heap of %d MiB", agent.Paths(), in.peak>>20)
 	}
 }

@@ -182,12 +182,17 @@ func (m *machine) try(args ...string) result { return m.tryUntil(context.Backgro
 
 // tryUntil is try for a command that the operator interrupts when ctx ends.
 func (m *machine) tryUntil(ctx context.Context, args ...string) result {
+	return m.tryBy(ctx, m, args...)
+}
+
+// tryBy is tryUntil for a command whose calls take some way to the agent.
+func (m *machine) tryBy(ctx context.Context, way http.RoundTripper, args ...string) result {
 	line := filepath.Base(m.dir) + "$ syncagent " + strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(m.dir)+"/", "")
 	if !slices.Contains(args, "--dir") { // which names a configuration, too
 		args = append([]string{"--config", m.config()}, args...)
 	}
 	var stdout, stderr bytes.Buffer
-	program := cli.Program{AddCommands: m.addCommands, Transport: m}
+	program := cli.Program{AddCommands: m.addCommands, Transport: way}
 	code := program.Run(ctx, args, strings.NewReader(""), &stdout, &stderr)
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
 }

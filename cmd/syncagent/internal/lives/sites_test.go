@@ -90,12 +90,12 @@ func newSites(t *testing.T, sh shape, mirrorSettings string) *sites {
 	return s
 }
 
-func (s *sites) install(h *host, more string) {
-	text, err := os.ReadFile(filepath.Join(s.dir, "fleet", "syncagent.yaml"))
-	must(s.t, err)
+func (f *fleet) install(h *host, more string) {
+	text, err := os.ReadFile(filepath.Join(f.dir, "fleet", "syncagent.yaml"))
+	must(f.t, err)
 	text = fmt.Appendf(text, "name: %s\ndata_dir: data\nlisten: [%s]\napi: {socket: agent.sock}\n%s", h.name, wire.TCPAddress(h.place), more)
-	must(s.t, os.MkdirAll(h.dir, 0o700))
-	must(s.t, os.WriteFile(h.config(), text, 0o600))
+	must(f.t, os.MkdirAll(h.dir, 0o700))
+	must(f.t, os.WriteFile(h.config(), text, 0o600))
 	h.run("config", "prepare")
 	h.start()
 }

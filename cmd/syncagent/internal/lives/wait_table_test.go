@@ -68,8 +68,8 @@ type delivery struct {
 
 func partOf(h *host) string { return strings.TrimRight(h.name, "12") }
 
-// foundedFleet returns a network with room for some hosts, of which only ci is there.
-func foundedFleet(t *testing.T, places int) *fleet {
+// emptyFleet returns a network with room for some hosts.
+func emptyFleet(t *testing.T, places int) *fleet {
 	dir, err := os.MkdirTemp("", "wait") // the name of a test is too long for a socket
 	must(t, err)
 	f := &fleet{t: t, dir: dir, network: wire.New(places, time.Millisecond, 1)}
@@ -79,6 +79,12 @@ func foundedFleet(t *testing.T, places int) *fleet {
 		time.Sleep(time.Minute) // a bubble must outlive its goroutines
 		must(t, os.RemoveAll(dir))
 	})
+	return f
+}
+
+// foundedFleet returns a network with room for some hosts, of which only ci is there.
+func foundedFleet(t *testing.T, places int) *fleet {
+	f := emptyFleet(t, places)
 	f.depot = f.newHost("ci")
 	f.depot.run("init", "--name", "ci", "--listen", wire.TCPAddress(f.depot.place))
 	f.depot.start()

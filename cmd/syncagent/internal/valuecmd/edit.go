@@ -31,7 +31,9 @@ feed at its end, the one that editors add is dropped.
 
 Nothing is written if the editor fails, leaves the file empty, or if this agent has received
 another value in the meantime (exit code 6). The error then names the file with your text.
-Otherwise the file, which only you can read, is removed.`,
+Otherwise the file, which only you can read, is removed.
+
+After --wait, a warning says if the edit has lost to a write on another host, or replaced one.`,
 		RunE: cli.RunWith(env, runEdit, &o),
 	}
 	o.AddKeyFlag(cmd)
@@ -74,6 +76,8 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	// An interrupt so far was meant for the editor.
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	outcome := edited{path: path, opened: opened.GetVersion(), original: d.original, result: opened.GetVersion()}
+	w.OnWrite = func(r *apiv1.WriteResponse) { outcome.result = r.GetVersion() }
 	changed := d.changed()
 	if err == nil && changed {
 		err = saveDraft(ctx, env, w, path, opened, d)
@@ -100,7 +104,11 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if !changed && opened != nil {
 		w.Expect(path, opened.GetVersion())
 	}
-	return w.Await(ctx)
+	if err := w.Await(ctx); err != nil {
+		return err
+	}
+	outcome.warnOfRivals(ctx, env, w)
+	return nil
 }
 
 // checkNoPrefix refuses a new value at a path that has others below it: no mirror could write a file there.
@@ -122,6 +130,13 @@ func fetch(ctx context.Context, env *cli.Env, e *apiv1.Entry, to io.Writer) erro
 		_, err := io.Copy(to, content)
 		return err
 	})
+}
+
+// contentSum returns the hash of an entry's value.
+func contentSum(ctx context.Context, env *cli.Env, e *apiv1.Entry) ([sha256.Size]byte, error) {
+	hash := sha256.New()
+	err := fetch(ctx, env, e, hash)
+	return [sha256.Size]byte(hash.Sum(nil)), err
 }
 
 // saveDraft writes the edited text in place of the entry that was opened.
@@ -173,9 +188,8 @@ func afterRenewals(ctx context.Context, env *cli.Env, opened *apiv1.Entry, sum [
 	if err != nil || newest.GetExpires() == nil || newest.GetMode() != opened.GetMode() {
 		return opened, err
 	}
-	hash := sha256.New()
-	err = fetch(ctx, env, newest, hash)
-	if err != nil || [sha256.Size]byte(hash.Sum(nil)) != sum {
+	now, err := contentSum(ctx, env, newest)
+	if err != nil || now != sum {
 		return opened, err
 	}
 	return newest, nil

@@ -176,6 +176,26 @@ func (w *Writer) CatchUp(ctx context.Context, prefix string) error {
 		WithHint("repeat the command when they are connected; `syncagent hosts --connections` shows the connections")
 }
 
+// CatchUpWithAwaited follows Await. It returns nil when the agent knows all that the hosts which have answered there have below a prefix.
+// Others may be off, and one that stops now delays the command only briefly.
+func (w *Writer) CatchUpWithAwaited(ctx context.Context, prefix string) error {
+	question := proto.CloneOf(w.wait)
+	if len(w.awaited) > 0 { // else there was nothing to ask about
+		question = &apiv1.WaitRequest{Hosts: w.awaited}
+	}
+	question.CatchUp = prefix
+	r, err := w.askWait(ctx, question, min(cmp.Or(w.env.Timeout, waitTime), waitTime))
+	switch {
+	case errors.Is(err, errOlderAgent):
+		return errors.New("the agent is too old to ask the other hosts")
+	case err != nil:
+		return err
+	case !r.GetDone():
+		return fmt.Errorf("this host has not caught up with %s", cmp.Or(cli.Some(r.GetLacking()), "enough hosts"))
+	}
+	return nil
+}
+
 // awaiting is the state of one Await.
 type awaiting struct {
 	*Writer
@@ -186,6 +206,8 @@ type awaiting struct {
 	what     string          // names the current part in an error
 	reached  map[string]bool // the IDs of the hosts that have brought some path to the stage
 	excused  func() error    // reports the last part in which hosts had nothing to do; nil: there was none
+
+	judgedAll []string // the IDs of the hosts whose refusals are final, see passesAsWhole
 
 	// For --wait connected: the names of the other hosts that some part has waited for, and of the readers that one has left out.
 	answered, unreached []string
@@ -228,6 +250,9 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 	working := a.note(r, hosts)
 	if r.GetDone() {
 		return nil
+	}
+	if a.passesAsWhole(ctx, part, r, hosts) {
+		return a.awaitPart(ctx, part, hosts)
 	}
 	what := a.what
 	failure := func() error { return a.waitFailure(ctx, r, hosts, what) }
@@ -294,10 +319,14 @@ func (a *awaiting) ask(ctx context.Context, question *apiv1.WaitRequest) (*apiv1
 // note remembers which hosts have reached the stage. It reports whether one that matters has not, and may have a mirror for the part.
 func (a *awaiting) note(r *apiv1.WaitResponse, named []string) (working bool) {
 	for _, h := range r.GetHosts() {
+		matters := len(named) == 0 || slices.Contains(named, h.GetPeerId())
+		if matters && h.GetStage() >= apiv1.Stage_STAGE_STORED && !slices.Contains(a.awaited, h.GetPeerId()) {
+			a.awaited = append(a.awaited, h.GetPeerId())
+		}
 		switch {
 		case slices.Contains(r.GetStored(), h.GetName()):
 			a.reached[h.GetPeerId()] = true
-		case len(named) > 0 && !slices.Contains(named, h.GetPeerId()):
+		case !matters:
 		case !h.GetUnmirrored() || h.GetError() != "":
 			working = true
 		}

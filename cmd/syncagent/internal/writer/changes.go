@@ -54,12 +54,17 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 	if err != nil {
 		return Changes{}, err
 	}
+	defer i.Close()
 	have := map[string]bool{}
 	var judge func(*apiv1.Gaps) error
 	if remove {
 		judge = func(gaps *apiv1.Gaps) error { return CannotDelete(prefix, gaps) }
 	}
-	if err := i.below(ctx, judge, func(path string) { have[path], i.rest[hashOf(path)] = true, struct{}{} }); err != nil {
+	err = i.below(ctx, judge, func(path string) {
+		have[path] = true
+		i.census.stored[hashOf(path)] = false
+	})
+	if err != nil {
 		return Changes{}, err
 	}
 	sheltered := map[string]bool{}
@@ -92,7 +97,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return Changes{}, err
 	}
 	i.noteRemarks()
-	i.modes.print(env)
+	i.printModes()
 	if i.report == (importReport{}) {
 		return Changes{}, cli.Usagef("%s has no files", from).
 			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))

@@ -5,4 +5,5 @@
 // differences to a Writer. Neither keeps more than one batch of values in memory.
 //
 // Writes block until the agent has stored them or --timeout passes. Writer.Await blocks until the hosts of --wait have them.
+// Importer.Verify then looks for writes of others that the import had not seen.
 package writer

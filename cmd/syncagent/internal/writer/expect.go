@@ -72,9 +72,14 @@ func (e *expected) eachPart(fn func([]pathVersion) error) error {
 // Waits reports whether Await will wait for other hosts.
 func (w *Writer) Waits() bool { return w.wait != nil && !w.DryRun }
 
+// isOwn reports whether a command with --wait has written a version.
+func (w *Writer) isOwn(version string) bool {
+	return w.own.writes[pathVersion{version: version}.write()]
+}
+
 // Expect makes Await wait for a version that the command need not write, because the path has it already.
 func (w *Writer) Expect(path, version string) {
-	if w.Waits() && !w.own.writes[pathVersion{path, version}.write()] {
+	if w.Waits() && !w.isOwn(version) {
 		w.unchanged.lines.Add(version + " " + path)
 	}
 }

@@ -18,7 +18,7 @@ func (i *Importer) diffPut(ctx context.Context, put *apiv1.PutRequest, v *conver
 	if i.stream {
 		content = i.unwritten.keeping(put.GetPath(), content)
 	}
-	return i.Printer(i.env).Hiding(v.Shelter != "").Put(ctx, valuediff.Put{Path: put.GetPath(), Content: content, Mode: put.Mode, Secret: v.Secret})
+	return i.Printer(i.env).Hiding(v.Shelter != "").Put(ctx, valuediff.Put{Path: put.GetPath(), Content: content, Mode: modeOf(put), Secret: v.Secret})
 }
 
 // maxUnwritten is how many bytes of an archive --diff keeps in memory for the sake of hard links.

@@ -30,42 +30,55 @@ type shown struct {
 	passing bool // it will expire, or a newer version is on its way: even the same content has to be written
 }
 
+// shownBy describes an entry, which has its value unless that is large.
+func shownBy(e *apiv1.Entry) shown {
+	s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
+	s.passing = e.GetExpires() != nil || e.GetOutdated()
+	if e.GetLarge() {
+		copy(s.sum[:], e.GetLargeId())
+	}
+	return s
+}
+
 // ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.
 type ImportOptions struct {
 	valuediff.Options // --diff implies DryRun
 
 	Delete           bool     // delete the paths that the input lacks
-	Yes              bool     // delete them even if the directory is empty
+	Yes              bool     // delete them even if the directory is empty, or the input is at the wrong depth
 	DryRun           bool     // print the changes instead of writing them
 	Include, Exclude []string // patterns, as for a mirror
-	Mode             uint32   // of all values; 0: that of each file
+	Mode             *uint32  // of all values, 0 for none; nil: that of each file
+	FollowLinks      bool     // the directory was opened that way
 }
 
 // Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
 // time, and only they are in memory.
 type Importer struct {
 	ImportOptions
-	env    *cli.Env
-	prefix string
-	filter *filter.Filter
-	stream bool // the input is no directory
-	writer *Writer
-	bar    *cli.Progress
-	report importReport
-	modes  modeWarnings
-	source string // the name of the input
-	dir    string // whose files are taken; empty: the input is a stream, or one file
+	env     *cli.Env
+	prefix  string
+	filter  *filter.Filter
+	stream  bool // the input is no directory
+	writer  *Writer
+	bar     *cli.Progress
+	report  importReport
+	modes   modeWarnings
+	private madePrivate
+	source  string // the name of the input
+	dir     string // whose files are taken; empty: the input is a stream, or one file
 
-	waits   map[string]incoming   // small values that were not compared yet, by path: of two for one path the later counts
-	bytes   int                   // of their content
-	pending *largePut             // a large file that differs, and is written before the next change; may be nil
-	rest    map[[16]byte]struct{} // for --delete: hashes of the paths that the store had at the start, and the input did not have so far
-	empty   bool                  // the input had no values so far
-	tools   map[string]bool       // whether the store has something below a name as tools give it to their own files
-	skipped []string              // paths that were left out; --delete keeps everything at and below them
-	links   int                   // of them, symbolic links
-	remarks map[string][]string   // what was left out because nobody misses it
+	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
+	bytes   int                 // of their content
+	pending *largePut           // a large file that differs, and is written before the next change; may be nil
+	census  census              // only with --delete
+	empty   bool                // the input had no values so far
+	tools   map[string]bool     // whether the store has something below a name as tools give it to their own files
+	skipped []string            // paths that were left out; --delete keeps everything at and below them
+	links   int                 // of them, symbolic links
+	remarks map[string][]string // what was left out because nobody misses it
 
+	intent    intent    // only with --wait
 	unwritten unwritten // only with --diff
 	sheltered bool      // a value came from a private place, so those that --diff shows as deleted may have, too
 }
@@ -94,9 +107,16 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	w.DryRun = o.DryRun
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
-		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
+		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
+		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, private: madePrivate{paths: map[repair]*Spool{}},
 	}
 	return i, nil
+}
+
+// Close frees the temporary files.
+func (i *Importer) Close() {
+	i.census.names.Close()
+	i.intent.values.Close()
 }
 
 // Copy imports all values of an input.
@@ -114,7 +134,10 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	var err error
 	if i.Delete {
 		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, in, gaps) }
-		err = i.below(ctx, judge, func(path string) { i.rest[hashOf(path)] = struct{}{} })
+		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
+	}
+	if err == nil && i.Delete {
+		err = i.checkDirectory(ctx, in)
 	}
 	if err == nil {
 		err = in.Read(func(v *convert.Value) error { return i.take(ctx, v) })
@@ -130,6 +153,9 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	if err == nil {
 		err = i.writer.Finish(ctx)
+	}
+	if err == nil {
+		i.noteEnd(ctx)
 	}
 	if err != nil || !i.Delete {
 		return err
@@ -153,15 +179,11 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 		}
 	}
 	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
-	_, err := i.env.Agent().Entries(ctx, request, func(e *apiv1.Entry) error {
-		s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
-		s.passing = e.GetExpires() != nil || e.GetOutdated()
-		if e.GetLarge() {
-			copy(s.sum[:], e.GetLargeId())
-		}
-		have[e.GetPath()] = s
+	cursor, err := i.env.Agent().Entries(ctx, request, func(e *apiv1.Entry) error {
+		have[e.GetPath()] = shownBy(e)
 		return nil
 	})
+	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
 	return have, err
 }
 
@@ -171,10 +193,14 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return err
 	}
 	i.bar.Step()
-	if !i.selects(ctx, v) {
+	name := strings.TrimPrefix(v.Name, "/")
+	if selected, remark := i.selects(ctx, v); !selected {
+		if remark != "" {
+			i.remarks[remark] = append(i.remarks[remark], name)
+		}
 		return nil
 	}
-	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
+	path := record.Join(i.prefix, name)
 	if i.leavesToMirror(v, path) {
 		i.skipped = append(i.skipped, path)
 		return nil
@@ -187,8 +213,8 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		i.env.Warn("%s", v.Warning)
 	}
 	i.sheltered = i.sheltered || v.Shelter != ""
-	if i.Mode != 0 {
-		v.Mode = &i.Mode
+	if i.Mode != nil {
+		v.Mode = i.Mode
 		v.Chosen = true
 	}
 	if v.Link != "" {
@@ -198,21 +224,18 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 }
 
 // selects reports whether a value is to be imported. Like a mirror, an import leaves out the files of version control, tools and
-// mirrors.
-func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
+// mirrors. The remark says what such a file is, if the user should know.
+func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
 	name := strings.TrimPrefix(v.Name, "/")
 	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
-		return false
+		return false, ""
 	}
 	tool := filter.LeftOut(name)
 	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
 	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
-		v.Remark = "files of version control and temporary files of tools, which --include would take"
+		return false, "files of version control and temporary files of tools, which --include would take"
 	}
-	if v.Remark != "" {
-		i.remarks[v.Remark] = append(i.remarks[v.Remark], name)
-	}
-	return v.Remark == ""
+	return v.Remark == "", v.Remark
 }
 
 // has reports whether the store has something at or below a name.
@@ -233,13 +256,27 @@ func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]
 	if put.Mode != nil {
 		next.mode = put.GetMode()
 	}
+	if v.Chosen && next.mode == 0 {
+		put.Mode = nil
+		put.DefaultMode = true
+	}
 	return next
 }
 
+// modeOf returns the mode that a put gives its path, 0 for none. With nil the path keeps its mode.
+func modeOf(put *apiv1.PutRequest) *uint32 {
+	if put.GetDefaultMode() {
+		return new(uint32(0))
+	}
+	return put.Mode
+}
+
 // keep counts a value that the store has already.
-func (i *Importer) keep(path, version string) {
+func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown) {
 	i.report.Unchanged++
-	i.writer.Expect(path, version)
+	i.modes.addUnchanged(put.GetPath(), v, old.mode)
+	i.writer.Expect(put.GetPath(), old.version)
+	i.intend(put, old.sum)
 }
 
 // put takes a value, which is written unless the store has the same content and mode.
@@ -249,7 +286,7 @@ func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error
 		return i.unreadable(path, v, err)
 	}
 	i.empty = false
-	delete(i.rest, hashOf(path))
+	i.census.add(path)
 	if large != nil {
 		return i.putLarge(ctx, path, v, large)
 	}
@@ -276,15 +313,15 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
 		next := after(put, v.Value, old, sha256.Sum256(v.content))
 		if next == old {
-			i.modes.addUnchanged(path, v.Value, old.mode)
-			i.keep(path, old.version)
+			i.keep(put, v.Value, old)
 			continue
 		}
 		if err := i.sendPending(ctx, false); err != nil {
 			return err
 		}
 		i.report.Written++
-		i.modes.add(path, v.Value, old.mode, next.mode)
+		i.noteMode(path, v.Value, old, next.mode, len(v.content) == 0)
+		i.intend(put, next.sum)
 		if i.Diff {
 			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))
 		} else {
@@ -351,33 +388,43 @@ func (i *Importer) covers(path string) bool {
 func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
 	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
 	if judge != nil {
-		within := scopeOf(i.prefix, i.filter)
-		request.Check, request.CheckOnly, request.CheckExcept = apiv1.Check_CHECK_ALL, within.only, within.except
+		request = i.checkedNames()
 	}
-	_, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+	cursor, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		if i.covers(e.GetPath()) {
 			fn(e.GetPath())
 		}
 		return nil
 	})
+	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
 	return err
 }
 
-// deleteRest deletes the paths that the store had at the start and the input does not have.
-func (i *Importer) deleteRest(ctx context.Context) error {
-	var gone []string
-	err := i.below(ctx, nil, func(path string) {
-		if _, rest := i.rest[hashOf(path)]; rest {
-			gone = append(gone, path)
+// checkedNames returns a request for the names below the prefix, and for the gaps that the patterns may select.
+func (i *Importer) checkedNames() *apiv1.ListRequest {
+	within := scopeOf(i.prefix, i.filter)
+	return &apiv1.ListRequest{Prefix: i.prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckOnly: within.only, CheckExcept: within.except}
+}
+
+// gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped.
+func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths []string, err error) {
+	if c.kept == len(c.stored) {
+		return nil, nil
+	}
+	err = i.below(ctx, nil, func(path string) {
+		if c.lacks(path) && !record.AnyCovers(skipped, path) {
+			paths = append(paths, path)
 		}
 	})
-	left := func(path string) bool {
-		return record.AnyCovers(i.skipped, path)
-	}
-	gone = slices.DeleteFunc(gone, left)
+	return paths, err
+}
+
+// deleteRest deletes the paths that are gone.
+func (i *Importer) deleteRest(ctx context.Context) error {
+	gone, err := i.gone(ctx, &i.census, i.skipped)
 	if err == nil && len(gone) > 0 {
 		err = i.sendPending(ctx, false)
-		gone = slices.DeleteFunc(gone, left) // the agent may have refused it
+		gone = slices.DeleteFunc(gone, func(path string) bool { return record.AnyCovers(i.skipped, path) }) // the agent may have refused it
 	}
 	if err != nil {
 		return err
@@ -389,6 +436,9 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	if i.empty && len(gone) > 0 && !i.Yes && !i.DryRun {
 		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
 			WithHint("to delete them, add -y")
+	}
+	if err := i.checkGone(gone); err != nil {
+		return err
 	}
 	for _, path := range gone {
 		i.report.Deleted++
@@ -422,7 +472,7 @@ func (i *Importer) skip(path, name string, err error) error {
 // Finish prints the counts, and returns the error of the command. Err is the result of Copy.
 func (i *Importer) Finish(err error) error {
 	r := i.report
-	i.modes.print(i.env) // also after an error: some of these paths may be written
+	i.printModes() // also after an error: some of these paths may be written
 	if err != nil {
 		return i.writer.Failure(err, "wrote")
 	}
@@ -471,7 +521,8 @@ func checkWritable(path string) error {
 // Input is an open directory or stream.
 type Input struct {
 	Read  func(fn func(*convert.Value) error) error
-	Count func() int  // of files; nil: it is a stream
-	Keep  func() bool // lets a stream be read more than once, unless it is too long
+	Names func(fn func(*convert.Value) error) error // Read without contents; only of a directory
+	Count func() int                                // of files; nil: it is a stream
+	Keep  func() bool                               // lets a stream be read more than once, unless it is too long
 	Close func() error
 }

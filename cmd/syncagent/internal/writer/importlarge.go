@@ -35,7 +35,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	file, again := value.(io.Seeker)
 	next := after(put, v, old, old.sum)
 	if i.Diff {
-		i.modes.add(path, v, old.mode, next.mode)
+		i.noteMode(path, v, old, next.mode, false)
 		differs, err := i.diffPut(ctx, put, v, value)
 		if differs {
 			i.report.Written++
@@ -58,8 +58,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		}
 	}
 	if errors.Is(err, errUnchanged) {
-		i.modes.addUnchanged(path, v, old.mode)
-		i.keep(path, old.version)
+		i.keep(put, v, old)
 		return nil
 	}
 	if err := i.sendPending(ctx, false); err != nil {
@@ -115,16 +114,17 @@ func (i *Importer) dropPending() {
 func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader, last bool) (err error) {
 	path := l.put.GetPath()
 	i.writer.Announce("put", path)
+	var done *apiv1.WriteResponse
 	if !i.DryRun {
-		err = i.writer.putLarge(ctx, l.put, content, last)
+		done, err = i.writer.putLarge(ctx, l.put, content, last)
 	}
 	switch {
 	case err == nil:
 		i.report.Written++
-		i.modes.add(path, l.value, l.old.mode, l.mode)
+		i.noteMode(path, l.value, l.old, l.mode, false)
+		i.intendLarge(ctx, l.put, done.GetVersion())
 	case errors.Is(err, errUnchanged):
-		i.modes.addUnchanged(path, l.value, l.old.mode)
-		i.keep(path, l.old.version)
+		i.keep(l.put, l.value, l.old)
 		return nil
 	case api.CodeOf(err) == api.CodeTooLarge:
 		return i.skip(path, l.value.Name, api.ErrorOf(err))

@@ -58,7 +58,7 @@ func modeWarning(v *convert.Value, old, now uint32) string {
 	switch {
 	case v.Chosen:
 		return ""
-	case v.Shelter != "" && (now == 0 || now&0o004 != 0):
+	case v.Shelter != "" && isPublic(now):
 		return becomesPublic
 	case v.File == 0: // the input names the mode, or has none
 		return ""

@@ -47,6 +47,7 @@ func (o *Options) AddKeyFlag(cmd *cobra.Command) {
 type Writer struct {
 	env     *cli.Env
 	agent   *client.Client             // it signs with the key of --key
+	keyFile string                     // of --key
 	Written int                        // changes sent
 	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
 	DryRun  bool                       // Change prints the change instead of adding it
@@ -59,13 +60,14 @@ type Writer struct {
 	wait      *apiv1.WaitRequest // nil without --wait
 	own       expected           // the writes of this command
 	unchanged expected           // see Expect
+	awaited   []string           // the IDs of the hosts that have confirmed something in Await
 	warnings  warnings
 	planned   Spool // the paths that a dry run would write
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
 func New(ctx context.Context, env *cli.Env, o Options) (w *Writer, err error) {
-	w = &Writer{env: env}
+	w = &Writer{env: env, keyFile: o.Key}
 	w.wait, err = waitRequest(ctx, env, o.Wait, o.Stage)
 	if err != nil {
 		return nil, err
@@ -176,12 +178,11 @@ func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) e
 }
 
 // putLarge writes a value over 256 KiB, after the collected changes. Last says that no change follows.
-func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) error {
+func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
 	if err := w.Flush(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	_, err := w.send(ctx, PutOps(put), content, last)
-	return err
+	return w.send(ctx, PutOps(put), content, last)
 }
 
 // Flush sends the collected changes, before further ones.
@@ -219,7 +220,8 @@ func (w *Writer) Failure(err error, done string) error {
 		return err
 	}
 	w.printWarnings()
-	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), api.ErrorOf(err))
+	cause := api.ErrorOf(err)
+	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), cause).WithHint("%s", cause.Hint)
 }
 
 // DeleteOp returns a delete that also succeeds if the path is missing.
