@@ -21,7 +21,7 @@ import (
 
 var (
 	errOlderAgent = errors.New("the agent is older than the request")
-	errEnough     = errors.New("the other parts cannot change the result") // ends eachPart early
+	errEnough     = errors.New("the other parts cannot change the result") // ends a loop early
 )
 
 const leftUnchanged = "values that this run left unchanged are "

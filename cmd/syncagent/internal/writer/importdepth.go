@@ -3,6 +3,7 @@ package writer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -154,9 +155,15 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 		default:
 			ahead.add(path)
 		}
+		if !ahead.mayBeShifted() {
+			return errEnough
+		}
 		return ctx.Err()
 	})
-	if err != nil || !ahead.mayBeShifted() {
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	gone, err := i.gone(ctx, ahead, skipped)
