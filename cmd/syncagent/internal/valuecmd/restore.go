@@ -45,6 +45,9 @@ put repeated a value that had not expired, or its path had a value at TIME that 
 restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
 "syncagent ls --deleted" lists it. Other paths do not change.
 
+A restore never widens a mode: a value that has become private stays so. The command names these
+paths, and prints the commands that give them their earlier modes.
+
 --dry-run prints what would change. A restore is an ordinary write: it creates new versions and
 needs the right to write. It changes up to 1,000 paths at once. Restored values do not expire.
 Old values are kept for seven days, or longer if store.history says so. With --at and --deleted,
@@ -112,7 +115,24 @@ func restoreVersion(ctx context.Context, env *cli.Env, w *writer.Writer, path, v
 		return err
 	}
 	printWrite(env, done, path+" restored")
+	warnOfMode(ctx, env, w, path, version)
 	return nil
+}
+
+// warnOfMode says so if a path does not have the mode of the version that was restored.
+func warnOfMode(ctx context.Context, env *cli.Env, w *writer.Writer, path, version string) {
+	h, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Version: version, Limit: 1})
+	if err != nil {
+		env.Warn("cannot tell whether the earlier mode has returned: %v", err)
+		return
+	}
+	var modes writer.RestoredModes
+	for _, old := range h.GetEntries() {
+		if !old.GetDropped() {
+			modes.Add(old)
+		}
+	}
+	w.WarnOfModes(ctx, path, &modes)
 }
 
 // restoreTree restores what has changed below a prefix since a time, or what was deleted.
@@ -147,6 +167,9 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	if err != nil {
 		return r.Failure(err, "restored")
 	}
+	if w.WarnOfModes(ctx, prefix, &r.modes) {
+		when += ", except for these modes"
+	}
 	unless := ""
 	if o.dryRun {
 		unless = "nothing has changed; without --dry-run: "
@@ -173,6 +196,7 @@ type restorer struct {
 	*writer.Writer
 	env                     *cli.Env
 	bar                     *cli.Progress
+	modes                   writer.RestoredModes
 	restored, deleted, lost int
 	renewed                 int  // values that stay, see isRenewed
 	forgotten               bool // the list may lack paths that were deleted long ago
@@ -297,6 +321,7 @@ func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
 		return r.Change(ctx, "delete", path, 0, writer.DeleteOp(path))
 	}
 	r.restored++
+	r.modes.Add(e)
 	if !e.GetLarge() {
 		put := &apiv1.PutRequest{Path: path, Value: e.GetValue(), Mode: e.Mode, DefaultMode: e.Mode == nil, Narrow: true}
 		return r.Change(ctx, "restore", path, len(put.Value), &apiv1.Op{Op: &apiv1.Op_Put{Put: put}})

@@ -108,7 +108,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
-		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, private: madePrivate{paths: map[repair]*Spool{}},
+		census: census{prefix: prefix, stored: map[[16]byte]bool{}},
 	}
 	return i, nil
 }

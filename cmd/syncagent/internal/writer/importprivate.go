@@ -2,8 +2,6 @@ package writer
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/convert"
@@ -15,30 +13,13 @@ import (
 // A strict umask, or an export to a directory, gives public files a private mode. An import cannot tell that from a deliberate chmod,
 // so it stores the mode, and prints the commands that undo it. These name each path, because real secrets may lie beside them.
 
-// maxRepaired is how many paths one suggested command names.
-const maxRepaired = 200
-
 // madePrivate collects the values that an import takes from public to private.
 type madePrivate struct {
 	named namedPaths
-	paths map[repair]*Spool
-}
-
-// repair is what a command must know to make a value public again.
-type repair struct {
-	mode  uint32 // that it had; 0: none
-	empty bool   // put takes an empty value only as an argument
+	paths repairs
 }
 
 func isPublic(mode uint32) bool { return mode == 0 || mode&0o004 != 0 }
-
-// modeText returns a mode as --mode takes it.
-func modeText(mode uint32) string {
-	if mode == 0 {
-		return "default"
-	}
-	return fmt.Sprintf("%04o", mode)
-}
 
 // noteMode collects the warnings about a put that leaves a path with a mode.
 func (i *Importer) noteMode(path string, v *convert.Value, old shown, mode uint32, empty bool) {
@@ -47,11 +28,7 @@ func (i *Importer) noteMode(path string, v *convert.Value, old shown, mode uint3
 		return
 	}
 	i.private.named.add(fmt.Sprintf("%s (%s to %04o)", path, modeText(old.mode), mode))
-	r := repair{mode: old.mode, empty: empty}
-	if i.private.paths[r] == nil {
-		i.private.paths[r] = &Spool{}
-	}
-	i.private.paths[r].Add(path)
+	i.private.paths.add(repair{mode: old.mode, empty: empty}, path)
 }
 
 // printModes prints all warnings about modes.
@@ -69,44 +46,22 @@ func (i *Importer) printModes() {
 	default:
 		i.env.Hint("if they should be public, this gives them their earlier modes:")
 	}
-	for _, r := range slices.SortedFunc(maps.Keys(i.private.paths), func(a, b repair) int { return int(a.mode) - int(b.mode) }) {
-		paths := i.private.paths[r]
-		err := paths.eachChunk(maxRepaired, func(chunk []string) error {
-			for _, command := range i.repairs(r, chunk) {
-				i.env.Hint("`%s`", command)
-			}
-			return nil
-		})
-		if err != nil {
-			i.env.Warn("these commands are incomplete: %v", err)
-		}
-		paths.Close()
-	}
+	i.private.paths.print(i.env, i.repairs)
+	i.private.paths.close()
 }
 
 // repairs returns the commands for some paths. Only a directory can be imported again in parts: a stream may be gone, and a pattern
 // for one of its values would also select the values below that one.
 func (i *Importer) repairs(r repair, paths []string) (commands []string) {
-	quotedFlags := "--mode " + modeText(r.mode)
-	if i.writer.keyFile != "" {
-		quotedFlags += " --key " + shell.Quote(i.writer.keyFile)
+	if i.dir == "" {
+		return i.writer.putsAgain(r, paths)
 	}
-	if i.dir != "" {
-		words := []string{"syncagent import", shell.Quote(i.dir), shell.Quote(i.prefix), quotedFlags}
-		if i.FollowLinks {
-			words = append(words, "--follow-links")
-		}
-		for _, path := range paths {
-			words = append(words, "--include", shell.Quote(filter.Exactly(record.Relative(i.prefix, path), i.prefix, i.dir)))
-		}
-		return []string{strings.Join(words, " ")}
+	words := []string{"syncagent import", shell.Quote(i.dir), shell.Quote(i.prefix), i.writer.repairFlags(r)}
+	if i.FollowLinks {
+		words = append(words, "--follow-links")
 	}
 	for _, path := range paths {
-		if r.empty {
-			commands = append(commands, fmt.Sprintf("syncagent put %s '' %s", shell.Quote(path), quotedFlags))
-		} else {
-			commands = append(commands, fmt.Sprintf("syncagent get %s | syncagent put %[1]s - %s", shell.Quote(path), quotedFlags))
-		}
+		words = append(words, "--include", shell.Quote(filter.Exactly(record.Relative(i.prefix, path), i.prefix, i.dir)))
 	}
-	return commands
+	return []string{strings.Join(words, " ")}
 }

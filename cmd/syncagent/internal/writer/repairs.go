@@ -1,0 +1,91 @@
+package writer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/shell"
+)
+
+// maxRepaired is how many paths one suggested command names.
+const maxRepaired = 200
+
+// repair is what a command must know to give a value its earlier mode.
+type repair struct {
+	mode  uint32 // that it had; 0: none
+	empty bool   // put takes an empty value only as an argument
+}
+
+// repairs has any number of paths, by their repair. The zero value is empty.
+type repairs struct{ paths map[repair]*Spool }
+
+func (all *repairs) add(r repair, path string) {
+	if all.paths == nil {
+		all.paths = map[repair]*Spool{}
+	}
+	if all.paths[r] == nil {
+		all.paths[r] = &Spool{}
+	}
+	all.paths[r].Add(path)
+}
+
+// each calls fn for up to so many paths of one repair at a time, until it returns an error.
+func (all *repairs) each(size int, fn func(r repair, paths []string) error) error {
+	for _, r := range slices.SortedFunc(maps.Keys(all.paths), func(a, b repair) int { return int(a.mode) - int(b.mode) }) {
+		if err := all.paths[r].eachChunk(size, func(paths []string) error { return fn(r, paths) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// print prints the commands for all paths as hints.
+func (all *repairs) print(env *cli.Env, commands func(r repair, paths []string) []string) {
+	err := all.each(maxRepaired, func(r repair, paths []string) error {
+		for _, command := range commands(r, paths) {
+			env.Hint("`%s`", command)
+		}
+		return nil
+	})
+	if err != nil {
+		env.Warn("these commands are incomplete: %v", err)
+	}
+}
+
+func (all *repairs) close() {
+	for _, paths := range all.paths {
+		paths.Close()
+	}
+}
+
+// modeText returns a mode as --mode takes it.
+func modeText(mode uint32) string {
+	if mode == 0 {
+		return "default"
+	}
+	return fmt.Sprintf("%04o", mode)
+}
+
+// repairFlags returns the flags of a command that makes a repair, quoted for a shell.
+func (w *Writer) repairFlags(r repair) string {
+	flags := "--mode " + modeText(r.mode)
+	if w.keyFile != "" {
+		flags += " --key " + shell.Quote(w.keyFile)
+	}
+	return flags
+}
+
+// putsAgain returns a command for each path that writes its stored value again, with the earlier mode.
+func (w *Writer) putsAgain(r repair, paths []string) (commands []string) {
+	quotedFlags := w.repairFlags(r)
+	for _, path := range paths {
+		if r.empty {
+			commands = append(commands, fmt.Sprintf("syncagent put %s '' %s", shell.Quote(path), quotedFlags))
+		} else {
+			commands = append(commands, fmt.Sprintf("syncagent get %s | syncagent put %[1]s - %s", shell.Quote(path), quotedFlags))
+		}
+	}
+	return commands
+}

@@ -1,0 +1,54 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// RestoredModes finds the values that a restore leaves with another mode than they had. The agent never widens a mode for a restore,
+// because somebody may have made the value private on purpose. The zero value is ready.
+type RestoredModes struct{ restored repairs }
+
+// Add notes an earlier version that is restored.
+func (m *RestoredModes) Add(old *apiv1.Entry) {
+	m.restored.add(repair{mode: old.GetMode(), empty: old.GetSize() == 0}, old.GetPath())
+}
+
+// WarnOfModes follows the last write of a restore at and below a prefix. It names the paths whose mode has not returned, with the
+// commands that set it, and reports whether there are any. A dry run gets no commands: they would expose the present values.
+func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredModes) (some bool) {
+	var named namedPaths
+	var left repairs
+	defer left.close()
+	defer m.restored.close()
+	err := m.restored.each(maxBatchPaths, func(r repair, paths []string) error {
+		_, err := w.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Paths: paths}, func(e *apiv1.Entry) error {
+			now := e.GetMode()
+			wouldReturn := w.DryRun && !widens(now, r.mode)
+			if now != r.mode && !wouldReturn {
+				named.add(fmt.Sprintf("%s (%s, was %s)", e.GetPath(), modeText(now), modeText(r.mode)))
+				left.add(r, e.GetPath())
+			}
+			return nil
+		})
+		return err
+	})
+	if err != nil {
+		w.env.Warn("cannot tell whether the earlier modes return: %v", err)
+	}
+	if named.count == 0 {
+		return false
+	}
+	w.env.Warn("a restore never widens a mode, so these values keep their present one: %s", named)
+	if !w.DryRun {
+		w.env.Hint("if applications need the earlier modes, this sets them:")
+		left.print(w.env, w.putsAgain)
+	}
+	return true
+}
+
+// widens reports whether a change of mode may let more users read or write a file. A mode of 0 is none.
+func widens(from, to uint32) bool { return cmp.Or(to, 0o644)&^from&0o066 != 0 }
