@@ -157,7 +157,7 @@ func (n *Snapshot) slots(k record.Tag) ([]*view.Slot, error) {
 // rules returns what the view depends on, without readiness.
 func (n *Snapshot) rules() *view.Rules {
 	return &view.Rules{
-		Now: n.now, History: n.s.options.History, Voided: n.counters.Voided,
+		Now: n.now, History: n.s.options.History, Voided: n.counters.Voided, Judging: n.counters.Judging(),
 		Allowed: func(s *view.Slot) bool { return n.policy.Allowed(s.Author, s.Tags, s.Version) },
 		Reads:   func(s *view.Slot) bool { return n.policy.MayRead(n.s.self, s.Tags) },
 	}

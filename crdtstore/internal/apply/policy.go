@@ -79,6 +79,8 @@ func (t *Turn) takePolicy(p *acl.Signed) error {
 	if err != nil {
 		return err
 	}
+	signer, _ := p.SignedBy(l.Network, set.Admins().Keys()) // Add has checked that
+	l.Log.Info("new policy", "serial", p.Serial, "signer", signer.String(), "hash", fmt.Sprintf("%x", p.Hash[:6]), "in_force", policy.Hash() == p.Hash)
 	t.putInForce(policy, false)
 	return nil
 }
@@ -90,7 +92,6 @@ func (t *Turn) putInForce(p *acl.Policy, stay bool) {
 	t.rows.Set(schema.PolicyMarkKey, mark[:])
 	if !stay {
 		l.rowsBy = l.judgesOfRows()
-		l.counters.Voided = t.now
 		l.counters.JudgeAnew()
 		t.rows.Set(schema.UnknownAuthorKey(nil), nil)
 	}

@@ -92,6 +92,9 @@ func (t *Turn) lookOn(from record.Tag) (paths []*passed, next *record.Tag, err e
 		if t.withheld(s) {
 			p.withheld++
 		}
+		if t.voidsAnew(s) {
+			t.loop.counters.Voided = t.now
+		}
 		if !p.differs && t.judgesAnew(s) {
 			p.differs = true
 			differing++
@@ -144,6 +147,15 @@ func (t *Turn) judgesAnew(s *view.Slot) bool {
 	}
 	by := t.loop.rowsBy
 	return len(by) == 0 || slices.ContainsFunc(by, func(p *acl.Policy) bool { return !view.JudgeAlike(p, t.policy, t.loop.Self, s) })
+}
+
+// voidsAnew reports whether the policy in force may be the first not to allow an entry that is held.
+func (t *Turn) voidsAnew(s *view.Slot) bool {
+	allows := func(p *acl.Policy) bool { return p.Allowed(s.Author, s.Tags, s.Version) }
+	if !s.Has() || allows(t.policy) {
+		return false
+	}
+	return len(t.loop.rowsBy) == 0 || slices.ContainsFunc(t.loop.rowsBy, allows)
 }
 
 // reopen returns the state of a path, from what the pass has read if that is everything.

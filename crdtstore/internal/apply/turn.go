@@ -79,6 +79,7 @@ func (l *Loop) newTurn() *Turn {
 func (t *Turn) rules() *view.Rules {
 	return &view.Rules{
 		Now: t.now, History: t.loop.History, Voided: t.loop.counters.Voided, Recalled: t.loop.recalled, NoPolicy: t.policy == nil,
+		Judging: t.loop.counters.Judging(),
 		Allowed: func(s *view.Slot) bool { return t.policy.Allowed(s.Author, s.Tags, s.Version) },
 		Reads:   func(s *view.Slot) bool { return t.policy.MayRead(t.loop.Self, s.Tags) },
 		Ready:   func(id record.ID) bool { return t.loop.unready.Get(id) == nil },

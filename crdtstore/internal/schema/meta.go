@@ -65,7 +65,7 @@ type Counters struct {
 	Feed       uint64     // last number of the change feed
 	FeedFirst  uint64     // lowest number that is kept
 	FeedBytes  uint64     // size of the rows that are kept
-	Voided     int64      // when the policy in force came into force, Unix milliseconds
+	Voided     int64      // when a policy last made a held entry void, Unix milliseconds
 	Generation uint64     // counts policy switches
 	Judged     uint64     // generation by which all rows were judged; lower while they are being judged again
 	Place      record.Tag // where that pass continues

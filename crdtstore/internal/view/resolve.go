@@ -32,7 +32,8 @@ type Rules struct {
 	Allowed func(*Slot) bool
 	Reads   func(*Slot) bool // this agent may read it
 	Ready   func(record.ID) bool
-	Voided  int64 // when the policy in force came into force here, Unix milliseconds
+	Voided  int64 // when a policy last made a held entry void, Unix milliseconds
+	Judging bool  // a new policy has not been compared with all slots, so Voided may still advance
 	// Recalled has the replaced versions that somebody needs, and until when: they are fetched and kept. It may be nil.
 	Recalled map[record.Version]int64
 	// Unobtainable reports whether all other members have answered that they lack a version. Only Decides asks. It may be nil.
@@ -56,6 +57,15 @@ func (r *Rules) Holds(s *Slot) bool {
 // Shows reports whether a slot can be shown. A path shows the highest such slot.
 func (r *Rules) Shows(s *Slot) bool {
 	return r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
+}
+
+// keepsVoidUntil returns the agent time up to which entries stay that are not allowed: an admin may want them back.
+func (r *Rules) keepsVoidUntil() int64 {
+	until := r.Voided + r.History.Milliseconds()
+	if r.Judging {
+		return max(until, r.Now+time.Minute.Milliseconds())
+	}
+	return until
 }
 
 // replacedLongAgo reports whether an entry has left the history because of a later slot, which may be nil. To ask for it would be in
@@ -104,7 +114,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 			continue
 		case !r.Allowed(s):
 			if s.Has() {
-				if until := r.Voided + r.History.Milliseconds(); until > r.Now {
+				if until := r.keepsVoidUntil(); until > r.Now {
 					out.Release = append(out.Release, until)
 				} else {
 					out.Drops = append(out.Drops, s)
