@@ -55,6 +55,11 @@ type principal struct {
 // live reports whether the rules give rights for what is done now.
 func (w *principal) live() bool { return w != nil && !w.revoked && w.until == forever }
 
+// trusted reports whether the rules judge a version by this author.
+func (w *principal) trusted(v record.Version) bool {
+	return w != nil && !w.revoked && v.HLC.Milli() <= w.until
+}
+
 // node is what the rules of one prefix grant. A node stands at one depth only, so that a slot cannot get rights by
 // carrying the tag of a prefix in another place.
 type node struct {
@@ -198,10 +203,15 @@ func (p *Policy) MaySubjectRead(subject, path string) bool {
 // signed after a look at it, so that neither rules nor revocations matter.
 func (p *Policy) Allowed(author record.PublicKey, tags []record.Tag, v record.Version) bool {
 	w := p.principal(author)
-	if w != nil && !w.revoked && v.HLC.Milli() <= w.until && p.may(w, tags, Write) {
+	if w.trusted(v) && p.may(w, tags, Write) {
 		return true
 	}
 	return p.kept(author, v)
+}
+
+// Trusts reports whether a rule could allow a version: its author is an identity that is not revoked, and was not retired at its date.
+func (p *Policy) Trusts(author record.PublicKey, v record.Version) bool {
+	return p.principal(author).trusted(v)
 }
 
 // Prefixes yields the prefixes other than "/" that have rules, in any order. Rights differ between a path and the one above it only

@@ -3,7 +3,6 @@ package crdtstore
 import (
 	"slices"
 
-	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -27,16 +26,21 @@ func (n *Snapshot) Outcome(path string, v record.Version, reads bool) (Outcome, 
 		return OutcomePending, nil
 	}
 	k := n.s.network.PathKey(path)
+	void, err := n.voidnessOf(k, v)
+	if err != nil {
+		return OutcomePending, err
+	}
 	if !reads || !n.policy.MayReadPath(n.s.self, path) {
-		voided, err := n.voided(k, v)
-		if voided {
+		if void.forcesOut() {
+			return OutcomeReplaced, nil
+		}
+		return OutcomeWithdrawn, nil
+	}
+	if void != lapsedAndReplaced { // whose successor may not have arrived
+		holds, err := n.Holds(k, v)
+		if err != nil || holds {
 			return OutcomeReplaced, err
 		}
-		return OutcomeWithdrawn, err
-	}
-	holds, err := n.Holds(k, v)
-	if err != nil || holds {
-		return OutcomeReplaced, err
 	}
 	shown, _, err := n.Shown(path)
 	switch {
@@ -65,18 +69,4 @@ func (n *Snapshot) outcomeOfAny(k record.Tag, shown record.Version) (Outcome, er
 		return OutcomePending, nil
 	}
 	return OutcomeReplaced, nil
-}
-
-// Revoked reports whether this agent knows a version, and the policy does not allow it.
-func (n *Snapshot) Revoked(path string, v record.Version) (bool, error) {
-	if n.policy == nil {
-		return false, nil
-	}
-	return n.voided(n.s.network.PathKey(path), v)
-}
-
-// voided reports whether the version is here but not allowed.
-func (n *Snapshot) voided(k record.Tag, v record.Version) (bool, error) {
-	s, err := schema.ReadSlot(n.view, k, v)
-	return s != nil && !n.policy.Allowed(s.Author, s.Tags, s.Version), err
 }

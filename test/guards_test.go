@@ -113,7 +113,7 @@ var guards = []guard{
 		"TestG6_AttacksByPolicies", "rollback"},
 	{"revocations of all texts", `w != nil && !w.revoked && v.HLC`, `w != nil && v.HLC`,
 		"TestG6_AttacksByPolicies|TestG6_G10_AttacksByBlocks", "revo"},
-	{"retired keys end", `v.HLC.Milli() <= w.until && `, ``,
+	{"retired keys end", ` && v.HLC.Milli() <= w.until`, ``,
 		"TestG6_G10_AttacksByBlocks", "retired_key"},
 	{"texts with revocations are kept", `return !known || len(revoked) > before`, `return !known || len(revoked) > before && false`,
 		"TestG6_AttacksByPolicies", "twelve_policies"},

@@ -246,7 +246,11 @@ func (n snapshot) stored(path string, v record.Version) (record.Version, renewal
 // Version implements kv.Snapshot.
 func (n snapshot) Version(path string, v record.Version) (crdtstore.Item, error) {
 	stored, series := n.stored(path, v)
-	item, err := n.Snapshot.Version(path, stored)
+	read := n.Snapshot.Version
+	if n.store.files != nil {
+		read = n.VersionForFiles
+	}
+	item, err := read(path, stored)
 	if err == nil {
 		item.Version, item.Renewed = v, series.Renewed()
 	}

@@ -6,6 +6,7 @@
 package staging
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"syncagent/agent/internal/kv"
@@ -99,8 +100,20 @@ type snapshot struct {
 func (n snapshot) Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error) {
 	stored, _ := n.stored(path, v)
 	outcome, err := n.Snapshot.Outcome(path, stored, reads)
-	if v.IsZero() && outcome != crdtstore.OutcomeWithdrawn && !n.store.synced() {
-		outcome = crdtstore.OutcomePending
+	if err != nil || outcome == crdtstore.OutcomeWithdrawn || n.store.synced() {
+		return outcome, err
+	}
+	if v.IsZero() {
+		return crdtstore.OutcomePending, nil
+	}
+	// A host that was off gets the policy before the writes, one of which may replace the version.
+	lapsed, err := n.Lapsed(path, stored)
+	if lapsed && n.store.reachesMember() {
+		return crdtstore.OutcomePending, err
 	}
 	return outcome, err
+}
+
+func (s Store) reachesMember() bool {
+	return s.connected != nil && slices.ContainsFunc(s.Policy().Members(), s.connected)
 }

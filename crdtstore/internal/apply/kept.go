@@ -81,7 +81,7 @@ func (t *Turn) spareKept(p *pathState) error {
 	var drops []*view.Slot
 	for _, s := range p.result.Drops {
 		until := max(s.Hidden, p.replacedAt(s))
-		kept, err := t.isKept(s, until)
+		kept, err := t.isKept(s, p.result.Shown, until)
 		if err != nil {
 			return err
 		}
@@ -104,12 +104,15 @@ func (t *Turn) spareKept(p *pathState) error {
 	return nil
 }
 
-func (t *Turn) isKept(s *view.Slot, shownUntil int64) (bool, error) {
+// isKept reports whether a slot outlasts the history. Shown is what its path shows, or nil.
+func (t *Turn) isKept(s, shown *view.Slot, shownUntil int64) (bool, error) {
 	if !s.Holds() || s.Over(t.now) || !t.loop.kept.has(s, shownUntil) {
 		return false, nil
 	}
 	rules := t.rules()
-	if !rules.Reads(s) || !rules.Allowed(s) {
+	replaced := shown != nil && shown.Version.Compare(s.Version) > 0
+	mayRun := rules.Allowed(s) || (replaced && t.policy.Trusts(s.Author, s.Version))
+	if !rules.Reads(s) || !mayRun {
 		return false, nil
 	}
 	err := t.load(s)
