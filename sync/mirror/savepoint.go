@@ -141,11 +141,13 @@ func (d StateDir) Release(dir string) error {
 		return err
 	}
 	root := savepoint.Root{Dir: dir}
+	files := map[string][]string{} // by journal
 	for _, path := range journals {
 		j, err := journal.Peek(fsys.OS{}, path)
 		if err != nil {
 			return err
 		}
+		files[path] = filesOf(j)
 		head := j.Summary().Header
 		if file := statedir.FileOf(path, head.Dir); file != "" {
 			root = savepoint.Root{Dir: head.Dir, File: file}
@@ -158,7 +160,7 @@ func (d StateDir) Release(dir string) error {
 		return err
 	}
 	for _, path := range journals {
-		err = errors.Join(err, os.Remove(path))
+		err = errors.Join(err, readInherited(path).add(files[path]), os.Remove(path))
 	}
 	marker := rootdir.MarkerAt(root.Dir, root.File)
 	if root.File != "" || marker.OnlyFile() != "" {

@@ -41,6 +41,7 @@ type session struct {
 	local     *dirwatch.Watch // nil: this session ends when everything is done
 	unwatched string          // why some local changes are found late
 	special   layout.Set      // links and devices, which are not published
+	inherited *inherited      // nil: the session has opened no root
 
 	renewals    *renewals
 	arrivals    *arrivals
@@ -123,6 +124,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		}
 	}
 	if err == nil {
+		s.inherited = readInherited(m.journalPath)
 		s.keeper.findReplaced()
 		s.edits.load()
 		s.markAll() // what was finished may not be wanted any more

@@ -264,6 +264,7 @@ func (s *session) notes() (notes []string) {
 			"or exclude them", n, first))
 	}
 	notes = append(notes, s.hazards.notes()...)
+	notes = append(notes, s.inheritedNotes()...)
 	if s.rootless {
 		notes = append(notes, noteRootless)
 	}
