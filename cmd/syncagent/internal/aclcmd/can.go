@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,31 +19,38 @@ import (
 // Can returns the command `syncagent acl can`.
 func Can(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "can WHO OPERATION PATH",
-		Short: "Say whether somebody may read or write a path, and why",
+		Use:   "can [WHO] OPERATION PATH",
+		Short: "Say who may read or write a path, or whether somebody may, and why",
 		Long: `Check whether the policy in force lets someone read or write a path, and show the rules that
 decide it.
 
 WHO is a name that the policy gives to a key, or a name in a client certificate such as
-cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.`,
-		Example: "  syncagent acl can web2 read /certs/web",
+cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.
+
+Without WHO, list all names that have the right, including invited hosts. For a prefix, these
+are the names that have it for the whole prefix.`,
+		Example: "  syncagent acl can web2 read /certs/web\n  syncagent acl can write /certs/web",
 		RunE:    cli.Run(env, runCan),
 	}
 }
 
 func runCan(ctx context.Context, env *cli.Env, args []string) error {
-	who, word, at := args[0], args[1], args[2]
+	word, at := args[len(args)-2], args[len(args)-1]
 	if strings.HasPrefix(word, "/") { // an operation never does
 		word, at = at, word
 	}
 	want, ok := map[string]acl.Op{"read": acl.Read, "r": acl.Read, "write": acl.Write, "w": acl.Write, "rw": acl.Read | acl.Write}[word]
 	if !ok {
-		return cli.Usagef("operation %q: want read, write or rw", word)
+		return cli.Usagef("operation %q: want read, write or rw", word).WithHint("usage: syncagent acl can [WHO] OPERATION PATH")
 	}
 	path, err := record.CleanPrefix(at)
 	if err != nil {
 		return err
 	}
+	if len(args) == 2 {
+		return listWhoCan(ctx, env, want, path)
+	}
+	who := args[0]
 	now, err := env.AskPolicy(ctx, &apiv1.ShowRequest{Subject: who, Paths: []string{path}})
 	if err != nil {
 		return err
@@ -82,4 +90,39 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 		return denied.WithHint("this key is revoked, retired or removed, so no rule applies to it")
 	}
 	return denied.WithHint("%sa rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", tooWeak, who, path, word)
+}
+
+// holder is somebody who has a right.
+type holder struct {
+	Name   string `json:"name"`
+	PeerID string `json:"peer_id,omitempty"` // empty for a name in a certificate
+	Member bool   `json:"member"`
+}
+
+// listWhoCan prints the names that have all these rights at a path.
+func listWhoCan(ctx context.Context, env *cli.Env, want acl.Op, path string) error {
+	now, err := env.Policy(ctx, path)
+	if err != nil {
+		return err
+	}
+	var holders []holder
+	for _, id := range now.All.Identities {
+		if now.May(id.Key, want, path) {
+			holders = append(holders, holder{id.Alias, id.Key.String(), now.Member(id.Key)})
+		}
+	}
+	for _, r := range now.File.Rules { // certificates can only read, and only by rules that name them
+		covers := record.Covers(r.Path, path) && (r.Path != "/" || !record.Reserved(path))
+		if acl.IsSubject(r.Subject) && want == acl.Read && r.Op&acl.Read != 0 && covers {
+			holders = append(holders, holder{Name: r.Subject})
+		}
+	}
+	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.Name, b.Name) })
+	for _, h := range slices.Compact(holders) {
+		env.Show(h, func() { fmt.Fprintln(env.Stdout, h.Name) })
+	}
+	if len(holders) == 0 {
+		env.Note("nobody may %s %s", want, path)
+	}
+	return nil
 }
