@@ -41,6 +41,9 @@ host, if a void version would replace a value or a delete, or if a retired key c
 The command also keeps the history of authors that lose a right, so that their deploys can still be
 undone. It adds up to 500 keep lines for that, and none with --drop or a new revoke line.
 
+The command names the services that hosts lose by leaving a group. Without --drop it refuses to
+remove a group that has services while its hosts stay members.
+
 If the policy was changed in two places at once, a file with the changes of both ends the alarm.
 --merge ends it although the file lacks some of them.
 
@@ -61,7 +64,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
-	return applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) {
+	return applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) ([]byte, error) {
 		p.merge = mergeComplete
 		if o.merge {
 			p.merge = mergeAll

@@ -26,7 +26,8 @@ func Diff(env *cli.Env) *cobra.Command {
   =     rights that stay below a prefix where others are lost
   ~ !   paths on this agent that would show another version, or lose their value
 
-Warnings name the hosts that could no longer read live paths.`,
+Warnings name the hosts that could no longer read live paths, and the services that hosts would
+lose by leaving a group.`,
 		RunE: cli.Run(env, runDiff),
 	}
 }
@@ -90,6 +91,9 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	env.Note("%d paths would change here, %d of them would lose their value", len(changes), lost)
 	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.displacingLines(), e.stranded(), exposures(p, e), lossLines(e.reads, 0)) {
 		env.Warn("%s", line)
+	}
+	for _, group := range p.warnOfLostServices(ctx, env) {
+		env.Warn("`syncagent acl apply` refuses to remove %s while the services file has services for it", group)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		return err
 	}
 	var lasting acl.Lasting
-	err = applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) (text []byte, err error) {
+	err = applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) (text []byte, err error) {
 		p.origin, p.once = signed.File, true // it would also undo a change that the admin has not seen
 		if old.GetUntrusted() {
 			p.warnings = append(p.warnings, "no trusted key has signed "+nameOf(signed)+": read it first, it may be a thief's")

@@ -3,45 +3,18 @@ package services
 import (
 	"cmp"
 	"context"
-	"path"
 	"slices"
 	"time"
 
-	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/inforce"
 )
-
-// InUse returns the groups for which the store shows services that the caller may read. It verifies nothing, so it is only for notes.
-func InUse(ctx context.Context, env *cli.Env) (groups []string) {
-	ctx, cancel := env.WithShortTimeout(ctx)
-	defer cancel()
-	for e, err := range env.Agent().List(ctx, api.ServicesPrefix, client.Values()) {
-		if err != nil {
-			break
-		}
-		group := path.Base(e.Path)
-		s, err := ParseSigned(e.Value) // hosts have an alarm for a value that is not one
-		if err == nil && hasServices(s.Text, group) {
-			groups = append(groups, group)
-		}
-	}
-	return groups
-}
-
-// hasServices reports whether a file of services has any for a group. It checks none of them, so a client can ask, too.
-func hasServices(text []byte, group string) bool {
-	var groups map[string]struct{ Mirrors, Templates []yaml.Node }
-	_ = yaml.Unmarshal(text, &groups) // what it cannot read has no services
-	return len(groups[group].Mirrors)+len(groups[group].Templates) > 0
-}
 
 // NotRunning says, by peer ID, why hosts do not run the published services of their groups. Other hosts have timeout to answer; with
 // zero, the agent chooses.

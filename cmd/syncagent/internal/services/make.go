@@ -128,7 +128,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
 	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
-	if h.awaitsGroup(inForce) { // those of the old group end in the same trial
+	if h.awaitsGroup(inForce) || (len(without(h.Services, all)) > 0 && h.awaitsFirstServices(ctx, inForce)) { // those of the old group end in the same trial
 		all = h.Services
 	}
 	if err == nil {
@@ -157,6 +157,20 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 func (h *host) awaitsGroup(inForce *Signed) bool {
 	file, _ := inForce.File() // it was parsed before it came into force
 	return slices.ContainsFunc(h.groups, func(g string) bool { return !slices.Contains(h.InForceFor, g) && len(file.Of(g)) > 0 })
+}
+
+// awaitsFirstServices reports whether a newer file than the one in force has the first services for a group of this host. A host that was
+// off or waited for its turn while a group was renamed has left the old group by then.
+func (h *host) awaitsFirstServices(ctx context.Context, inForce *Signed) bool {
+	file, _ := inForce.File() // it was parsed before it came into force
+	return slices.ContainsFunc(h.groups, func(group string) bool {
+		if len(file.Of(group)) > 0 {
+			return false
+		}
+		c, _ := ReadCopy(ctx, h.env, group, h.network, h.admins) // after an error there is nothing to wait for
+		next, err := c.Newest.File()
+		return err == nil && len(next.Of(group)) > 0 && h.verify(c.Newest) == nil
+	})
 }
 
 // catchUp changes the services although the file has not changed. What has failed its trial is not tried again, and the services that

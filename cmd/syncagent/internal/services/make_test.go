@@ -92,6 +92,21 @@ func TestEnteredGroupWaitsForItsCopy(t *testing.T) {
 	h.wantUnits("a db")
 }
 
+func TestHostThatMissedTheRenamingOfItsGroupKeepsItsServices(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a")))
+	h.stopped()
+	renamed := Sign([]byte(`"@shop": {mirrors: [{name: a, prefix: /a, dir: /srv/a}]}`), network, 2, key("admin")).Encode()
+	h.setHistory(renamed)
+	h.showPolicy(policyText(3, "group @shop web1"), "admin")
+	must(t, h.look())
+	h.wantUnits("a")
+	h.placeFor("@shop", renamed)
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("a")
+	wantText(t, h.stopped(), "")
+}
+
 func TestMoveToAnotherGroupIsOneTrial(t *testing.T) {
 	h := newHost(t, "")
 	file := signed(1, "a")

@@ -1,0 +1,81 @@
+package aclcmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+)
+
+// A member that leaves a group removes the services of that group at once, without waves. A host that is put out keeps them.
+
+// guardServices returns a check that refuses to remove a group whose services run on members, and then calls the next check.
+func guardServices(env *cli.Env, drop bool, next func(context.Context, *change) error) func(context.Context, *change) error {
+	return func(ctx context.Context, p *change) error {
+		removed := p.warnOfLostServices(ctx, env)
+		if len(removed) == 0 || drop {
+			return next(ctx, p)
+		}
+		hint := "to rename a group, first add the new one to the policy, with the same hosts and rules. Then rename it in the services file,\n" +
+			"run `syncagent services apply FILE --wait all`, and only then remove the old group"
+		if slices.ContainsFunc(p.file().Invitations(), func(i acl.Invitation) bool { return slices.Contains(removed, i.Group) }) {
+			hint = "to rename the group of an invitation, first add the new one to the policy, with the same rules, and give it the same services with\n" +
+				"`syncagent services apply FILE --wait all`. Then move the invitation and the hosts to it, and remove the old group last"
+		}
+		return api.Errorf(codeWouldLose, "the services file still has services for %s, which this policy removes", strings.Join(removed, ", ")).
+			WithHint("%s\nto remove a group, first take it out of the services file, and apply that", hint)
+	}
+}
+
+// warnOfLostServices names the services that members would lose. It returns the groups with services and members that the text removes.
+func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed []string) {
+	departures := p.departures(ctx, env)
+	if len(departures) == 0 {
+		return nil
+	}
+	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL})
+	if err := api.IncompleteError(api.ServicesPrefix, gaps); err != nil {
+		env.Warn("cannot tell which services hosts would lose by leaving their groups: %v", err)
+	}
+	published := services.ReadOutlines(ctx, env)
+	losers := map[string][]string{} // by service
+	for _, d := range departures {
+		if len(published[d.Group]) > 0 && !p.next.HasGroup(d.Group) && !slices.Contains(removed, d.Group) {
+			removed = append(removed, d.Group)
+		}
+		for _, lost := range published.Lost(d) {
+			service := fmt.Sprintf("%s and lose its %s", d.Group, lost)
+			losers[service] = append(losers[service], d.Host.Alias)
+		}
+	}
+	for _, service := range slices.Sorted(maps.Keys(losers)) {
+		env.Warn("%s would leave %s", cli.Some(losers[service]), service)
+	}
+	if len(losers) > 0 {
+		env.Note("the files of such a service stay, except values with a TTL")
+	}
+	return removed
+}
+
+// departures returns those of the hosts that stay members. If the agent cannot say which do, all count.
+func (p *change) departures(ctx context.Context, env *cli.Env) []services.Departure {
+	if p.now == nil {
+		return nil
+	}
+	all := services.Departures(p.now, p.next)
+	if len(all) == 0 {
+		return nil
+	}
+	then, err := env.AskPolicy(ctx, &apiv1.ShowRequest{Draft: p.text})
+	if err != nil {
+		return all
+	}
+	return slices.DeleteFunc(all, func(d services.Departure) bool { return !then.Member(d.Host.Key) })
+}
