@@ -62,7 +62,7 @@ var answers = map[Code]struct {
 		"syncagent get -o json prints what is there now, and its version"},
 	CodeNotArrived: {connect.CodeFailedPrecondition, http.StatusConflict,
 		"repeat it when a host that has the value is connected, or run it there; `syncagent hosts` shows which hosts lack values\n" +
-			"if that host is gone for good, `syncagent acl retire NAME --drop` ends the wait"},
+			"if that host is gone for good, `syncagent acl retire NAME --drop` ends the wait within a few minutes"},
 	CodeReadsLess: {connect.CodePermissionDenied, http.StatusForbidden, "ask an agent that may read all of the prefix"},
 	CodeTooLarge:  {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
 	CodeClock: {connect.CodeUnavailable, http.StatusServiceUnavailable,

@@ -131,7 +131,7 @@ func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	case t.trying != nil:
 		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: "has had it for a moment only"}
 	case t.absent != nil:
-		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: "may have it, and does not answer"}
+		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: "may have it, and does not answer; the wait for it ends within five minutes"}
 	case t.next != nil:
 		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: "is to take it before"}
 	}

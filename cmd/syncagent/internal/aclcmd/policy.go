@@ -214,5 +214,6 @@ func AddRules(ctx context.Context, env *cli.Env, adminKey string, rules []string
 	for _, rule := range rules {
 		env.Note("added to the policy: %s", rule)
 	}
+	env.Hint("if you keep the policy in a file, add that there too, or the next `syncagent acl apply` removes it")
 	return nil
 }

@@ -194,6 +194,9 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r release) error
 		ops = append(ops, writer.PutOps(&apiv1.PutRequest{Path: services.PathOf(group), Value: value})...)
 	}
 	written, err := w.Batch(ctx, ops)
+	if api.CodeOf(err) == api.CodeDenied {
+		return api.ErrorOf(err).WithHint("this command adds rules only for hosts: a caller with a key of its own needs the rule `NAME %s rw`", api.ServicesPrefix)
+	}
 	if err != nil {
 		return err
 	}

@@ -114,6 +114,10 @@ func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptio
 // historyBelow lists the last change of each path at and below a prefix, the latest first, or with --since all changes.
 // It returns none if there are none.
 func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, o historyOptions) error {
+	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL})
+	if hidden := api.HiddenError(prefix, gaps); hidden != nil {
+		env.Warn("this may not list all changes: %v", hidden)
+	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	bar := env.NewProgress("reading", "paths")

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 )
 
@@ -80,6 +81,9 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 	}
 	if err := checkNewPath(path); err != nil {
 		return err
+	}
+	if selfpath.In(path) {
+		env.Warn("put takes %s literally: write the name that `syncagent hosts` shows for the host instead", selfpath.Word)
 	}
 	r := &apiv1.PutRequest{Path: path, IfAbsent: o.ifAbsent}
 	if err := setMode(r, o.mode); err != nil {
