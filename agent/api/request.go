@@ -17,14 +17,15 @@ const UnknownField = "the request has a field that this agent does not know"
 const FilesHeader = "Syncagent-Files"
 
 // WholeHeader is the header of a caller that can choose among agents. With it, a list, count or watch fails with CodeReadsLess instead
-// of leaving out what the caller may read and the agent may not. The answer then has the header, too, as has a denied read of one
-// path. It is no field because older agents would refuse that.
+// of leaving out what the caller may read and the agent may not. An answer with the header sends the caller on: the call has failed
+// without storing anything, and another agent may serve it. It is no field because older agents would refuse that.
 const WholeHeader = "Syncagent-Whole"
 
 // The values of WholeHeader.
 const (
-	WholeRights = "rights" // fail if the agent has fewer rights below the prefix
+	WholeRights = "rights" // fail if the agent has fewer rights below the prefix, or does not get the writes of other hosts
 	WholeValues = "values" // fail only if such paths exist at present
+	WholeUnfit  = "unfit"  // in an answer: the agent does not get the writes of other hosts
 )
 
 // RenewalsHeader has the agent show a renewed value under the first version that it saw. Any value turns it on, and so does FilesHeader.

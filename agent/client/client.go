@@ -46,7 +46,8 @@ func Dial(addresses ...string) (*Client, error) {
 }
 
 // DialTargets is Dial for agents that may be on other hosts. With several, the client leaves an agent that may not read all that the
-// client asks for and may read. If no agent has all of a list or a watch, that fails with the code reads_less.
+// client asks for and may read. If no agent has all of a list or a watch, that fails with the code reads_less. It also
+// leaves an agent that is full, new or not a member, if another one is fit.
 func DialTargets(targets ...Target) (*Client, error) {
 	if len(targets) == 0 {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: "no agent named", Hint: "name it with --socket, --server or --config"}
@@ -63,7 +64,7 @@ func DialTargets(targets ...Target) (*Client, error) {
 		return errors.New("an agent never redirects")
 	}}
 	if len(targets) > 1 {
-		h.Transport = wholeAnswers{f}
+		h.Transport = &wholeAnswers{failover: f}
 	}
 	options := []connect.ClientOption{
 		connect.WithReadMaxBytes(maxAnswer),

@@ -5,22 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
 )
 
 // failover sends requests to one of several agents for as long as that answers, then to the next. It repeats a request
-// that certainly did not arrive, that an agent refused because it stops, or that only reads. A write that may have arrived
-// is not repeated: the error says so.
+// that certainly did not arrive, that an agent refused because it stops or cannot write, or that only reads. A write that may have
+// arrived is not repeated: the error says so.
 type failover struct {
 	all []endpoint
 	now atomic.Int64 // the one in use
@@ -39,10 +42,16 @@ func repeatable(urlPath string) bool {
 
 // RoundTrip implements http.RoundTripper.
 func (f *failover) RoundTrip(r *http.Request) (*http.Response, error) {
+	var sentOn *http.Response // the last refusal of a write, while the request has reached no agent since
+	defer func() { discard(sentOn) }()
 	for tries := 1; ; tries++ {
 		i := f.now.Load()
 		answer, arrived, err := f.all[i].send(r)
-		refused := err == nil && answer.StatusCode == http.StatusServiceUnavailable
+		if arrived {
+			discard(sentOn)
+			sentOn = nil
+		}
+		refused := err == nil && isRefusal(r, answer)
 		if err == nil && !refused || r.Context().Err() != nil {
 			return answer, err
 		}
@@ -54,12 +63,16 @@ func (f *failover) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, &api.Error{Code: api.CodeUnreachable,
 				Message: "the agent's connection broke before it answered: the write may have been made, or not: " + err.Error(),
 				Hint:    "check with syncagent history PATH, and write again if it is missing"}
+		case tries == len(f.all) && sentOn != nil: // it says more than that the last agent is down
+			answer, sentOn = sentOn, nil
+			return answer, nil
 		case tries == len(f.all) || r.Body != nil && r.GetBody == nil:
 			return answer, err
 		}
-		if refused {
-			_, _ = io.CopyN(io.Discard, answer.Body, 4096) // so that the connection can be used again
-			_ = answer.Body.Close()
+		if refused && sendsOn(answer) {
+			sentOn = answer
+		} else {
+			discard(answer)
 		}
 		next := r.Clone(r.Context())
 		if r.GetBody != nil {
@@ -70,6 +83,48 @@ func (f *failover) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r = next
 	}
+}
+
+// isRefusal reports whether an agent leaves a request to the next one. Reads that it sends on are for wholeAnswers.
+func isRefusal(r *http.Request, answer *http.Response) bool {
+	if answer.StatusCode == http.StatusServiceUnavailable {
+		return true
+	}
+	return sendsOn(answer) && (!repeatable(r.URL.Path) || r.URL.Path == apiv1connect.KVRelayProcedure)
+}
+
+// discard closes a refusal, which may be nil.
+func discard(refusal *http.Response) {
+	if refusal != nil {
+		_, _ = io.CopyN(io.Discard, refusal.Body, 4096) // so that the connection can be used again
+		_ = refusal.Body.Close()
+	}
+}
+
+// EachAgent yields the service KV of every agent of the client, beginning with the one in use. Its calls go to no other agent, and
+// sign nothing. The function that comes with it makes the client continue with that agent.
+func (c *Client) EachAgent() iter.Seq2[apiv1connect.KVClient, func()] {
+	return func(yield func(apiv1connect.KVClient, func()) bool) {
+		if c.from == nil { // the client was not made by Dial
+			return
+		}
+		for _, i := range c.from.inTurn() {
+			one := &http.Client{Transport: &failover{all: c.from.all[i : i+1]}, CheckRedirect: c.http.CheckRedirect}
+			kv := apiv1connect.NewKVClient(one, anyAgent, connect.WithReadMaxBytes(maxAnswer))
+			if !yield(kv, func() { c.from.now.Store(i) }) {
+				return
+			}
+		}
+	}
+}
+
+// inTurn returns the numbers of all agents, beginning with the one in use.
+func (f *failover) inTurn() (agents []int64) {
+	first, n := f.now.Load(), int64(len(f.all))
+	for step := range n {
+		agents = append(agents, (first+step)%n)
+	}
+	return agents
 }
 
 // switchFrom continues with the agent after i, unless another request has done so.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -19,6 +21,8 @@ import (
 const (
 	followRetry    = 200 * time.Millisecond // doubled up to followRetryMax
 	followRetryMax = 3 * time.Second
+	// refusedWithin is how long an agent takes to refuse a watch. A later refusal is that of the next agent, after a failover.
+	refusedWithin = time.Second
 	// behindFor is how long an agent may show less than the one before it until its state is reported all the same.
 	// Agents that reach each other are equal long before.
 	behindFor = 30 * time.Second
@@ -43,8 +47,20 @@ func (c *Client) Follow(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 	if r.GetSince() == "" {
 		f.known = map[string]string{}
 	}
+	var reached atomic.Bool // a watch from a cursor gets no message until something changes
+	if r.GetSince() != "" {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { reached.Store(true) }})
+	}
 	for wait := followRetry; ; wait = min(2*wait, followRetryMax) {
+		began := time.Now()
 		err := f.stream(ctx)
+		lost := retryable(ctx, err) && api.CodeOf(err) != api.CodeBusy
+		if reached.Load() && (lost || time.Since(began) > refusedWithin) {
+			f.connected = true
+		}
+		if f.less == nil && f.received {
+			f.lessSince = time.Time{} // an agent has served the watch since then
+		}
 		if f.connected && api.CodeOf(err) == api.CodeReadsLess { // the agent that had all of it may come back
 			f.less = api.Errorf(api.CodeDenied, "%w", api.ErrorOf(err))
 			f.lessSince = cmp.Or(f.lessSince, time.Now())
@@ -56,6 +72,7 @@ func (c *Client) Follow(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 			return f.less
 		case f.less != nil:
 			f.client.from.switchFrom(f.client.from.now.Load())
+		case f.connected && api.CodeOf(err) == api.CodeNoPolicy && c.agents > 1: // the agent that had one may come back
 		case !f.connected || !retryable(ctx, err):
 			return err
 		case f.received:

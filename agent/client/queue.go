@@ -133,6 +133,9 @@ func (q *queue) next(c *Client) {
 	}()
 }
 
+// refusals are the codes of writes that were not stored, and that another agent may take.
+var refusals = []api.Code{api.CodeDiskFull, api.CodeNoPolicy, api.CodeDenied, api.CodeNotFound, api.CodePrecondition, api.CodeNotArrived}
+
 // share makes writes of several callers by one request, and gives each its own answer.
 func (q *queue) share(c *Client, batch []*queued) {
 	defer func() {
@@ -167,9 +170,14 @@ func (q *queue) share(c *Client, batch []*queued) {
 			w.err = err
 		}
 	default:
+		var all sync.WaitGroup
 		for i, w := range batch {
 			w.take(answer.Msg.GetResults(), i)
+			if c.agents > 1 && slices.Contains(refusals, api.CodeOf(w.err)) { // an agent can only send a whole request on
+				all.Go(func() { w.answer, w.err = send(w.ctx, c, w.write) })
+			}
 		}
+		all.Wait()
 	}
 }
 

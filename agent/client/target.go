@@ -138,7 +138,7 @@ func DialNetwork(ctx context.Context, targets ...Target) (*Client, error) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	c, err := DialTargets(all...)
 	if err == nil {
-		c.http.Transport = wholeAnswers{c.from} // also if it has found no other agent
+		c.http.Transport = &wholeAnswers{failover: c.from} // also if it has found no other agent
 	}
 	return c, err
 }

@@ -45,7 +45,7 @@ func TestWatchLeavesASilentHost(t *testing.T) {
 	dying, die := mortalHost(t, strings.TrimPrefix(s.URL, "https://"))
 	ca, key := writeTLSFiles(t, s.Certificate().Raw)
 	c := dial(t, Target{Address: "https://" + dying, Key: key, CA: ca}, Target{Address: s.URL, Key: key, CA: ca})
-	for _, e := range c.http.Transport.(wholeAnswers).all { // else the test takes as long
+	for _, e := range c.http.Transport.(*wholeAnswers).all { // else the test takes as long
 		e.transport.(*http2.Transport).ReadIdleTimeout /= 50 //nolint:staticcheck // as in tlsTransport
 		e.transport.(*http2.Transport).PingTimeout /= 5      //nolint:staticcheck // as in tlsTransport
 	}

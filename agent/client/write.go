@@ -155,7 +155,7 @@ func (c *Client) WritePart(ctx context.Context, ops []*apiv1.Op, content io.Read
 	case len(ops) != 1 || ops[0].GetPut() == nil:
 		return nil, api.Errorf(api.CodeBadRequest, "content is for a single put")
 	}
-	return c.upload(ctx, ops[0].GetPut(), content, last)
+	return c.uploadToAny(ctx, ops[0].GetPut(), content, last)
 }
 
 // write is WritePart for Go values. It waits for other agents if an option says so.
@@ -215,7 +215,7 @@ func (c *Client) written(ctx context.Context, w *apiv1.WriteResponse, ops ...Op)
 
 // Upload writes one path with what r returns, of any size. Put has no value.
 func (c *Client) Upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader) (*apiv1.WriteResponse, error) {
-	return c.upload(ctx, put, r, false)
+	return c.uploadToAny(ctx, put, r, false)
 }
 
 // upload is Upload for a write that is complete, or is not: see api.CompleteHeader.

@@ -31,13 +31,12 @@ func (s *Server) services() map[string]http.Handler {
 	all := map[string]http.Handler{}
 	add := func(prefix string, h http.Handler) { all[prefix] = h }
 	own := s.handlerOptions(ruleOf)
-	prefix, values := apiv1connect.NewKVHandler(s.kvService(s.values), own)
-	_, files := apiv1connect.NewKVHandler(s.kvService(s.files), own)
-	_, steady := apiv1connect.NewKVHandler(s.kvService(s.steady), own)
-	add(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if whole := r.Header.Get(api.WholeHeader); whole != "" {
-			r = r.WithContext(kv.WithWhole(r.Context(), whole, func() { w.Header().Set(api.WholeHeader, whole) }))
-		}
+	fit := &fitness{stop: s.stop, store: s.service.Store, self: s.service.Self, alarms: s.service.Alarms}
+	sendOn := connect.WithInterceptors(fit)
+	prefix, values := apiv1connect.NewKVHandler(s.kvService(s.values), own, sendOn)
+	_, files := apiv1connect.NewKVHandler(s.kvService(s.files), own, sendOn)
+	_, steady := apiv1connect.NewKVHandler(s.kvService(s.steady), own, sendOn)
+	add(prefix, fit.withChoice(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get(api.FilesHeader) != "":
 			files.ServeHTTP(w, r)

@@ -39,6 +39,9 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 	if r.Header().Get(api.FilesHeader) != "" {
 		values = s.files
 	}
+	if whole := r.Header().Get(api.WholeHeader); whole != "" {
+		ctx = kv.WithWhole(ctx, whole, func() {}) // other writes may be stored, so the client repeats a refused one alone
+	}
 	var warnings []kv.Warnings
 	var allowed [][]crdtstore.Op
 	var places []int // of these in the request

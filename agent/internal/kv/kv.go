@@ -79,6 +79,7 @@ func (s *Service) CheckWrite(ctx context.Context, ops []crdtstore.Op) error {
 	}
 	for i := range ops {
 		if !p.MayWritePath(s.Self, ops[i].Path) {
+			sendOnForRights(ctx)
 			return s.withHosts(ctx, fmt.Errorf("write %s: %w", ops[i].Path, crdtstore.ErrDenied), toWrite, ops[i].Path)
 		}
 	}
@@ -97,6 +98,9 @@ func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Vers
 	if errors.Is(err, crdtstore.ErrDenied) && !s.direct {
 		err = cmp.Or(s.CheckWrite(ctx, ops), err) // it names the hosts that may
 	}
+	if unknown, ok := errors.AsType[*crdtstore.UnknownError](err); ok && unknown.Reason == crdtstore.NotReadable {
+		sendOnForRights(ctx)
+	}
 	return v, err
 }
 
@@ -104,6 +108,9 @@ func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Vers
 func (s *Service) admit(ctx context.Context, ops []crdtstore.Op) error {
 	for i := range ops {
 		ops[i].Mirrored = s.Files
+	}
+	if err := s.checkMember(ctx); err != nil {
+		return err
 	}
 	return access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)
 }
@@ -218,6 +225,7 @@ func (s *Service) WatchTo(ctx context.Context, r *apiv1.WatchRequest, out func(*
 		}
 	}
 	w := newWatcher(ctx, s.Store, out)
+	w.checkWhole = func() error { return s.checkStillWhole(ctx, prefixes) }
 	return streamError(ctx, w.run(crdtstore.WatchOptions{Prefixes: prefixes, Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable()}))
 }
 

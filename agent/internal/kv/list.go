@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
@@ -23,6 +24,10 @@ type Reading struct {
 	Prefix string
 	sees   func(path string) bool
 	all    bool // the caller sees everything that the snapshot shows
+}
+
+func newReading(snap Snapshot, clean string, c *access.Caller, p *acl.Policy) *Reading {
+	return &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
 }
 
 var errFound = errors.New("found")
@@ -55,7 +60,7 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 		return nil, err
 	}
 	p = s.Store.Policy() // not older than the cursor: a watch from there would not learn of the newer one
-	b := &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
+	b := newReading(snap, clean, c, p)
 	if err := s.checkWhole(ctx, b, p); err != nil {
 		b.Close()
 		return nil, err

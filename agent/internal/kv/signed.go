@@ -53,6 +53,9 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 
 // Relay stores a write that a client has signed.
 func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	if err := s.checkRelays(ctx); err != nil {
+		return nil, err
+	}
 	w, err := record.ParseWrite(r.Msg.GetWrite(), s.Self)
 	if err != nil {
 		return nil, BadRequest("write: %v", err)
@@ -74,7 +77,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 		}
 		changes = append(changes, crdtstore.Op{Path: e.Path, Delete: e.Kind == record.KindDelete, Mode: e.Mode})
 		if len(r.Msg.GetConditions()) > 0 {
-			op, err := s.condition(w.Author, e.Path, r.Msg.GetConditions()[i])
+			op, err := s.condition(ctx, w.Author, e.Path, r.Msg.GetConditions()[i])
 			if err != nil {
 				return nil, err
 			}
@@ -93,13 +96,16 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 }
 
 // condition reads what a path has to show for a write of author. It reveals what is there, so both have to have the right to read it.
-func (s *Service) condition(author record.PublicKey, path string, c *apiv1.Condition) (op crdtstore.Op, err error) {
+func (s *Service) condition(ctx context.Context, author record.PublicKey, path string, c *apiv1.Condition) (op crdtstore.Op, err error) {
 	op = crdtstore.Op{Path: path, MustExist: c.GetMustExist(), Past: c.GetPast(), Mirrored: s.Files}
 	op.IfVersion, err = PreconditionOf(c.GetIfVersion(), c.GetIfAbsent())
 	if err != nil || op.IfVersion == nil && !op.MustExist {
 		return op, err
 	}
 	if p := s.Store.Policy(); !p.MayReadPath(author, path) || !p.MayReadPath(s.Self, path) {
+		if p.MayReadPath(author, path) {
+			SendOn(ctx)
+		}
 		return op, access.ConditionDenied(path)
 	}
 	return op, nil

@@ -27,6 +27,8 @@ type watcher struct {
 	message *apiv1.WatchResponse
 	size    int
 
+	checkWhole func() error // ends the watch if the agent has lost rights that the caller has; may be nil
+
 	prefixes []string
 	policy   *acl.Policy // the last one by which the caller's rights were judged
 	outdated bool        // what the caller has may have been chosen by other rights than that policy gives
@@ -98,6 +100,12 @@ func (w *watcher) hidden(path string) bool {
 }
 
 func (w *watcher) event(e crdtstore.Event) error {
+	// A policy comes before the deletes that it causes. A state may be of a new policy without such an event.
+	if w.checkWhole != nil && (e.Type == crdtstore.EventPolicy || e.Type == crdtstore.EventSynced) {
+		if err := w.checkWhole(); err != nil {
+			return err
+		}
+	}
 	if e.Type == crdtstore.EventPolicy || w.labels.Policy == nil {
 		w.labels = Labels{Policy: w.inForce()}
 	}
