@@ -89,17 +89,20 @@ type Setup struct {
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
 func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
-	var ofAgent *Source
+	one, o, err := build(mc, s, "mirror")
+	if err != nil {
+		return nil, err
+	}
 	if plain, ok := src.(Source); ok {
 		plain.log = s.Log
+		if mc.Mode != string(mirror.ModePush) {
+			isPreview := func() bool { return one.Identity() == mirror.Identity{} } // only Run and Once open the journal
+			plain.forward = newForwardOnly(plain.Client, s, one.target, isPreview)
+		}
 		src = plain
-		ofAgent = &plain
+		one.source = &plain
 	}
-	one, o, err := build(mc, s, "mirror")
-	if err == nil {
-		one.source = ofAgent
-		one.Mirror, err = mirror.New(src, o)
-	}
+	one.Mirror, err = mirror.New(src, o)
 	return one, err
 }
 
@@ -115,6 +118,9 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	}
 	var ofAgent *Source
 	if plain, ok := store.(Source); ok {
+		if !s.Once {
+			plain.forward = newForwardOnly(plain.Client, s, tc.Destination, func() bool { return false })
+		}
 		ofAgent = &plain
 		store = &cachingSource{Source: plain}
 	}

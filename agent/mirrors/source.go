@@ -33,13 +33,17 @@ type Source struct {
 	Client *client.Client // in another process
 	Prefix string         // that a template reads below, by Client; empty: all
 
-	direct *kv.Direct   // in the agent, in place of Client
-	log    *slog.Logger // for the warnings about a write; nil: they are dropped
+	direct  *kv.Direct   // in the agent, in place of Client
+	log     *slog.Logger // for the warnings about a write; nil: they are dropped
+	forward *forwardOnly // around Client; nil: it has one agent, or nothing is remembered
 }
 
 func (s Source) agent() transport {
 	if s.direct != nil {
 		return s.direct
+	}
+	if s.forward != nil {
+		return s.forward
 	}
 	return overHTTP{s.Client}
 }

@@ -1,0 +1,200 @@
+package agent_test
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/agent/rollout"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
+)
+
+// remoteReader mirrors /certs, which has the values a and b, from two agents. The second one is cut off.
+type remoteReader struct {
+	t             *testing.T
+	ahead, behind *testAgent
+	job           ed25519.PrivateKey // may write
+	dir           string
+	setup         mirrors.Setup
+}
+
+func newRemoteReader(t *testing.T) remoteReader {
+	t.Helper()
+	job := newKey(t)
+	agents := newFleet(t, 2, []string{fmt.Sprint("identity job ", record.KeyOf(job)), "job / rw"}, nil)
+	r := remoteReader{t: t, ahead: agents[0], behind: agents[1], job: job, dir: t.TempDir()}
+	r.setup = mirrors.Setup{StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+	for _, path := range []string{"/certs/a", "/certs/b"} {
+		r.ahead.mustPut(path, filepath.Base(path))
+		r.behind.awaitValue(path)
+	}
+	r.behind.cutOff()
+	return r
+}
+
+func (r remoteReader) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r remoteReader) mirror(mode string, agents ...*testAgent) *mirrors.Mirror {
+	c, settings := dialAll(r.t, agents...), config.DefaultMirror()
+	mirrors.ForFiles(c)
+	settings.Prefix, settings.Dir, settings.Mode = "/certs", r.dir, mode
+	m, err := mirrors.New(&settings, mirrors.Source{Client: c}, r.setup)
+	r.must(err)
+	return m
+}
+
+func (r remoteReader) once(mode string, agents ...*testAgent) {
+	r.t.Helper()
+	r.must(r.mirror(mode, agents...).Once(r.t.Context()))
+}
+
+func (r remoteReader) run(m *mirrors.Mirror) {
+	var running sync.WaitGroup
+	running.Go(func() { _ = m.Run(r.t.Context()) })
+	r.t.Cleanup(running.Wait)
+}
+
+// await waits until the files, in the order of their names, have a text.
+func (r remoteReader) await(want string) {
+	r.t.Helper()
+	eventually(r.t, "the files have "+want, func() bool {
+		names, _ := filepath.Glob(filepath.Join(r.dir, "?"))
+		var all []byte
+		for _, name := range names {
+			text, _ := os.ReadFile(name)
+			all = append(all, text...)
+		}
+		return string(all) == want
+	})
+}
+
+func TestRemoteReaderDoesNotGoBack(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	readers := map[string]func(remoteReader) *mirrors.Mirror{
+		"mirror": func(r remoteReader) *mirrors.Mirror { return r.mirror("pull", r.ahead, r.behind) },
+		"template": func(r remoteReader) *mirrors.Mirror {
+			settings := config.TemplateConfig{Source: filepath.Join(r.t.TempDir(), "template"), Destination: filepath.Join(r.dir, "t")}
+			text := `{{range ls "/certs"}}{{.Value}}{{end}}{{if keyExists "/certs/b"}}{{end}}`
+			r.must(os.WriteFile(settings.Source, []byte(text), 0o600))
+			m, err := mirrors.NewTemplate(&settings, settings.Destination, mirrors.Source{Client: dialAll(r.t, r.ahead, r.behind)}, r.setup)
+			r.must(err)
+			return m
+		},
+	}
+	ends := map[string]func(remoteReader){
+		"the first agent is back": func(r remoteReader) {
+			r.ahead.start()
+			r.ahead.mustPut("/certs/c", "C")
+			r.await("aC")
+		},
+		"no agent has the delete": func(r remoteReader) {
+			r.must(os.RemoveAll(filepath.Join(r.ahead.config.DataDir, "store")))
+			r.ahead.start()
+			r.await("abc")
+		},
+	}
+	for kind, reader := range readers {
+		for name, end := range ends {
+			t.Run(kind+", "+name, func(t *testing.T) {
+				t.Parallel()
+				r := newRemoteReader(t)
+				r.run(reader(r))
+				r.await("ab")
+				r.ahead.remove("/certs/b")
+				r.await("a")
+				r.ahead.stop()
+				r.behind.mustPut("/certs/c", "c")
+				r.await("ac")
+				end(r)
+			})
+		}
+	}
+}
+
+func TestRemoteMirrorRemembersDeletesBetweenRuns(t *testing.T) {
+	t.Parallel()
+	r := newRemoteReader(t)
+	r.once("pull", r.ahead, r.behind)
+	r.ahead.remove("/certs/b")
+	_, err := r.mirror("pull", r.ahead, r.behind).Preview(t.Context())
+	if saved, _ := filepath.Glob(filepath.Join(r.setup.StateDir, "*.deletes")); err != nil || len(saved) > 0 {
+		t.Errorf("a preview has saved %q, %v", saved, err)
+	}
+	r.once("pull", r.ahead, r.behind)
+	r.ahead.stop()
+	r.once("pull", r.ahead, r.behind)
+	r.await("a")
+	r.ahead.start()
+	r.ahead.mustPut("/certs/c", "c")
+	r.once("pull", r.behind, r.ahead)
+	r.await("ac")
+}
+
+func TestRemoteMirrorPublishesOverAHiddenValue(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	r := newRemoteReader(t)
+	r.once("both", r.ahead, r.behind)
+	r.must(os.Remove(filepath.Join(r.dir, "b")))
+	r.once("both", r.ahead, r.behind)
+	r.ahead.stop()
+	r.once("both", r.ahead, r.behind)
+	r.await("a")
+	r.must(os.WriteFile(filepath.Join(r.dir, "b"), []byte("new"), 0o600))
+	r.once("both", r.ahead, r.behind)
+	if value, err := r.behind.get("/certs/b"); value != "new" {
+		t.Errorf("the value is %q, %v", value, err)
+	}
+}
+
+func TestRemoteMirrorUndoesAVoidDelete(t *testing.T) {
+	t.Parallel()
+	r := newRemoteReader(t)
+	r.behind.stop()
+	r.run(r.mirror("pull", r.ahead, r.behind))
+	r.await("ab")
+	_, err := dialAll(t, r.ahead).WithKey(r.job, "").Delete(t.Context(), "/certs/b")
+	r.must(err)
+	r.await("a")
+	hosts := map[string]record.PublicKey{"web0": r.ahead.key, "web1": r.behind.key}
+	r.ahead.apply(r.ahead.network.Policy(2, hosts, fmt.Sprint("revoke ", record.KeyOf(r.job))))
+	r.await("ab")
+}
+
+func TestRemoteMirrorCountsOnlyTheRemovalsOfFinishedRollouts(t *testing.T) {
+	t.Parallel()
+	r := newRemoteReader(t)
+	c := dialAll(t, r.ahead)
+	expect := func(files string) {
+		t.Helper()
+		r.once("pull", r.ahead, r.behind)
+		r.await(files)
+	}
+	begin := func() *rollout.Status {
+		expect("ab")
+		r.ahead.begin("all", rollout.Change{Path: "/certs/b", Remove: true})
+		r.ahead.mustPut(rollout.ReachedPath("/certs"), fmt.Sprintf(`{"hosts":[%q]}`, r.ahead.key))
+		expect("a")
+		s, err := rollout.Get(t.Context(), c, "/certs")
+		r.must(err)
+		return s
+	}
+	r.must(begin().TakeBack(t.Context(), c, "test"))
+	r.must(begin().Finish(t.Context(), c))
+	expect("a")
+	r.ahead.stop()
+	expect("a")
+}

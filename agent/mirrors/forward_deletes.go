@@ -1,0 +1,140 @@
+package mirrors
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/safepath"
+)
+
+// keptDeletes is how many of the newest deletes a mirror remembers at least. It never has more than twice as many.
+const keptDeletes = 50_000
+
+// deleteLog has the last delete of each path. Its file has a line "VERSION PATH" for each change, so a delete costs one short append.
+// The zero version takes a path out. It is not safe for concurrent use.
+type deleteLog struct {
+	file    string
+	keep    int
+	last    map[string]record.Version
+	unsaved map[string]record.Version
+	room    int // lines that may be appended; 0 after a start, since a crash may have torn the end
+}
+
+func newDeleteLog(stateDir, target string) deleteLog {
+	sum := sha256.Sum256([]byte(target))
+	return deleteLog{
+		file: filepath.Join(stateDir, fmt.Sprintf("%s-%x.deletes", filepath.Base(target), sum[:6])), keep: keptDeletes,
+		last: map[string]record.Version{}, unsaved: map[string]record.Version{},
+	}
+}
+
+// set records the delete of a path, or forgets it for the zero version.
+func (l *deleteLog) set(path string, v record.Version) {
+	if l.last[path] == v {
+		return
+	}
+	l.unsaved[path] = v
+	if v.IsZero() {
+		delete(l.last, path)
+		return
+	}
+	l.last[path] = v
+	if len(l.last) <= 2*l.keep {
+		return
+	}
+	newestFirst := slices.SortedFunc(maps.Keys(l.last), func(a, b string) int { return l.last[b].Compare(l.last[a]) })
+	for _, old := range newestFirst[l.keep:] {
+		delete(l.last, old)
+		delete(l.unsaved, old)
+	}
+	l.room = 0
+}
+
+// newest returns the latest delete alone, or nothing.
+func (l *deleteLog) newest() map[string]record.Version {
+	if len(l.last) == 0 {
+		return nil
+	}
+	path := slices.MaxFunc(slices.Collect(maps.Keys(l.last)), func(a, b string) int { return l.last[a].Compare(l.last[b]) })
+	return map[string]record.Version{path: l.last[path]}
+}
+
+// load reads the file up to a torn or overlong line, and skips invalid ones.
+func (l *deleteLog) load() error {
+	f, err := safepath.Open(l.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	defer clear(l.unsaved)
+	for lines := bufio.NewReader(f); ; {
+		line, err := lines.ReadSlice('\n')
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		version, path, _ := strings.Cut(string(line[:len(line)-1]), " ")
+		if v, _, err := record.ParseVersion(version); err == nil && record.CheckPath(path) == nil {
+			l.set(path, v)
+		}
+	}
+}
+
+// save makes the changes durable.
+func (l *deleteLog) save() error {
+	if len(l.unsaved) == 0 {
+		return nil
+	}
+	if err := safepath.MkdirAll(filepath.Dir(l.file), 0o700); err != nil {
+		return err
+	}
+	dir, err := safepath.OpenRoot(filepath.Dir(l.file))
+	if err != nil {
+		return err
+	}
+	defer dir.Close() //nolint:errcheck // opened for reading
+	name := filepath.Base(l.file)
+	l.room -= len(l.unsaved)
+	if l.room < 0 || appendTo(dir, name, deleteLines(l.unsaved)) != nil {
+		l.room = 0
+		if err := atomicfile.WriteIn(dir, name, deleteLines(l.last), 0o600); err != nil {
+			return err
+		}
+		l.room = len(l.last)
+	}
+	clear(l.unsaved)
+	return nil
+}
+
+func deleteLines(deletes map[string]record.Version) (text []byte) {
+	for path, v := range deletes {
+		text = fmt.Appendf(text, "%s %s\n", v, path)
+	}
+	return text
+}
+
+func appendTo(dir *os.Root, name string, text []byte) error {
+	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0) // a pipe must not block
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Sync(), f.Close())
+}
