@@ -18,7 +18,7 @@ func (p *parser) rule() {
 		return
 	}
 	if isExternal(subject.text) && (op != Read || hasSelf(path)) {
-		p.fail(subject.at, "give the client an identity key for more", "a name in a certificate can be allowed to read a path, nothing else")
+		p.fail(subject.at, "for more, give the client an identity key, or an entry in local_rules of the agents that it calls", "a name in a certificate can be allowed to read a path, nothing else")
 		return
 	}
 	r := Rule{subject.text, path, op, p.num}

@@ -183,7 +183,7 @@ func TestReloadNamesWhatGoes(t *testing.T) {
 	if w := r.GetWarnings(); len(w) != 1 || !strings.HasPrefix(w[0], "local_rules[0].group: ") {
 		t.Errorf("warnings %q", w)
 	}
-	next.LocalRules = nil
+	next.LocalRules = []agent.LocalRuleConfig{{User: "cn:acme", Rules: []string{"/one rw"}}} // it does not count for the socket
 	if w := reload().GetWarnings(); len(w) == 0 || !strings.Contains(w[0], "no local rule is left") {
 		t.Errorf("warnings %q", w)
 	}

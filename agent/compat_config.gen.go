@@ -8,9 +8,10 @@ import (
 	"syncagent/agent/config"
 )
 
-// LocalRuleConfig says what a user of this host may do by the socket. Rules and As exclude each other.
+// LocalRuleConfig says what a user of this host may do by the socket, or a name in a certificate over TLS.
+// Rules and As exclude each other.
 type LocalRuleConfig struct {
-	User  string   `yaml:"user"`  // name or number; this or Group
+	User  string   `yaml:"user"`  // name, number, cn:NAME or spiffe://...; this or Group
 	Group string   `yaml:"group"` // name or number
 	Rules []string `yaml:"rules"` // "/PATH read", "/PATH write", "/PATH rw" or "control"
 	As    string   `yaml:"as"`    // alias in the policy: may what that identity may
@@ -96,6 +97,8 @@ type Config struct {
 	//   - {user: deploy, rules: ["/certs rw", "/public read"]}     # read, write or rw, for the path and all below it
 	//   - {group: ops, rules: ["/ rw", control]}                   # control: reload, pause, policy, names in status
 	//   - {user: grafana, as: grafana}                             # what the policy allows to the identity grafana
+	// An entry for a name in a client certificate (cn:NAME, spiffe://...) adds to its rights over TLS, and does not count for the socket:
+	//   - {user: "cn:acme", rules: ["/certs rw"]}                  # this agent signs its writes; it never gets control
 	LocalRules []LocalRuleConfig `yaml:"local_rules" reload:"true"`
 
 	Store  StoreConfig  `yaml:"store"`
@@ -128,7 +131,7 @@ type Config struct {
 
 // APIConfig says where the API is served.
 type APIConfig struct {
-	// The local API. Without local_rules, anyone who can open this socket has the rights of this agent.
+	// The local API. Without local_rules for users or groups, anyone who can open this socket has the rights of this agent.
 	Socket     string   `yaml:"socket" default:"/run/syncagent/agent.sock" path:"true"`
 	SocketMode FileMode `yaml:"socket_mode" default:"0660"`
 	// Group of the socket; empty: the group that the agent runs as.
@@ -138,7 +141,8 @@ type APIConfig struct {
 	HTTP string `yaml:"http" default:"127.0.0.1:7425"`
 	// The API for other hosts, over TLS 1.3. Clients need a certificate, which `syncagent cert` makes:
 	//   - of an identity key: the client can do what both that identity and this agent may do
-	//   - signed by client_ca: the client can read what the policy allows for its name (cn:NAME, spiffe://...)
+	//   - signed by client_ca: the client can read what the policy allows for its name (cn:NAME, spiffe://...), and do what
+	//     local_rules adds
 	// The files are in PEM form, and are read again when they change.
 	TLS TLSConfig `yaml:"tls"`
 	// A file with one word, the password for names of paths on the status page at api.http (Authorization: Bearer WORD).

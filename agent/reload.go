@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/host"
+	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/stall"
 )
@@ -42,11 +43,16 @@ func (a *Agent) apply(c *config.Config) (*apiv1.ReloadResponse, error) {
 	if a.options.Levels != nil {
 		_ = (*host.Levels)(a.options.Levels).Set(c.Log) // it was checked
 	}
-	if len(a.config.LocalRules) > 0 && len(next.LocalRules) == 0 {
-		r.Warnings = append(r.Warnings, "no local rule is left: anyone who can open the socket has the rights of this agent")
+	if limitsSocket(&a.config) && !limitsSocket(&next) {
+		r.Warnings = append(r.Warnings, "no local rule is left for users of this host: anyone who can open the socket has the rights of this agent")
 	}
 	a.config = next
 	return r, nil
+}
+
+// limitsSocket reports whether a local rule is for users of this host.
+func limitsSocket(c *config.Config) bool {
+	return slices.ContainsFunc(c.LocalRules, func(r config.LocalRuleConfig) bool { return !access.IsCertificateName(r.User) })
 }
 
 // ofMirrors reports whether a setting says what the mirrors are.

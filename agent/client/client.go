@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"connectrpc.com/connect"
 
@@ -86,7 +87,8 @@ func DialTargets(targets ...Target) (*Client, error) {
 		from:       f,
 	}
 	if key := ownKey(targets); key != "" {
-		c.KV, c.queue.alone = signing{KVClient: c.KV, file: key}, true
+		certified := slices.ContainsFunc(targets, func(t Target) bool { return t.Cert != "" })
+		c.KV, c.queue.alone = signing{KVClient: c.KV, file: key, certified: certified}, true
 	}
 	return c, nil
 }

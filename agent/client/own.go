@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -26,6 +27,8 @@ type signing struct {
 	file    string             // of the identity key, or
 	key     ed25519.PrivateKey // that of WithKey
 	network string             // empty: the agent names it
+
+	certified bool // the key in file comes with a certificate, so it need not be an identity
 }
 
 // WithKey returns a client with the same connections that signs what it writes with key. The rights are those of key, and the agent can
@@ -72,20 +75,42 @@ func ownKey(targets []Target) string {
 	return targets[0].Key
 }
 
-// loaded returns s with its key. Without an identity key there is nothing to sign: the key is that of a certificate with a name, or the
-// call itself will say what is wrong with it.
-func (s signing) loaded() (signing, bool) {
-	if s.key == nil {
-		s.key, _ = keys.Load(s.file)
+// loaded returns s with the key that signs a write of path. The key is nil if the agent signs: the file has the key of a certificate
+// with a name, or the call itself will say what is wrong with it.
+func (s signing) loaded(ctx context.Context, path string) (signing, error) {
+	if s.key != nil {
+		return s, nil
 	}
-	return s, s.key != nil
+	s.key, _ = keys.Load(s.file)
+	if s.key == nil || !s.certified {
+		return s, nil
+	}
+	// Only the policy says whether an Ed25519 key is an identity. The answer names the key, because behind a proxy the agent sees another one.
+	r, err := s.KVClient.Clock(ctx, connect.NewRequest(&apiv1.ClockRequest{Paths: []string{path}}))
+	if err != nil && !tooOld(err) {
+		return s, err
+	}
+	if err == nil && r.Msg.GetSignsFor() == peerID(s.key) {
+		s.key = nil
+	}
+	return s, nil
+}
+
+func peerID(key ed25519.PrivateKey) string {
+	return wire.KeyString([32]byte(key.Public().(ed25519.PublicKey)))
 }
 
 // write signs operations and has the agent pass them on. An agent that is older than what this needs makes the write by plain, unless
 // that would replace the rights of the key by others.
 func (s signing) write(ctx context.Context, ops []*apiv1.Op, complete bool, plain func() (*connect.Response[apiv1.WriteResponse], error)) (*connect.Response[apiv1.WriteResponse], error) {
-	s, ok := s.loaded()
-	if !ok || len(ops) == 0 {
+	if len(ops) == 0 {
+		return plain()
+	}
+	s, err := s.loaded(ctx, cmp.Or(ops[0].GetPut().GetPath(), ops[0].GetDelete().GetPath()))
+	if err != nil {
+		return nil, err
+	}
+	if s.key == nil {
 		return plain()
 	}
 	drafts, err := draftsOf(ops, time.Now())
@@ -123,6 +148,13 @@ func (s signing) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRe
 	if r.Msg.GetVersion() == "" {
 		return s.KVClient.Restore(ctx, r) // which says what is missing
 	}
+	s, err := s.loaded(ctx, r.Msg.GetPath())
+	if err != nil {
+		return nil, err
+	}
+	if s.key == nil {
+		return s.KVClient.Restore(ctx, r)
+	}
 	e, value, err := (&Client{KV: s.KVClient}).Download(ctx, r.Msg.GetPath(), r.Msg.GetVersion())
 	if err != nil {
 		return nil, err
@@ -138,8 +170,11 @@ func (s signing) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRe
 // upload writes one path with what r returns, of any size. Narrow keeps the path's mode if the new one would let more users read it.
 // When somebody else writes the path meanwhile, a large value is sent again if r is an io.Seeker that can return to where it is.
 func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader, narrow, complete bool) (*apiv1.WriteResponse, error) {
-	s, ok := s.loaded()
-	if !ok {
+	s, err := s.loaded(ctx, put.GetPath())
+	if err != nil {
+		return nil, err
+	}
+	if s.key == nil {
 		return (&Client{KV: s.KVClient}).upload(ctx, put, r, complete)
 	}
 	drafts, err := draftsOf([]*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}}, time.Now())

@@ -197,7 +197,7 @@ func timeOf(hlc uint64) time.Time { return time.UnixMilli(int64(hlc >> 16)).UTC(
 // permit shows the agent whose key it is, before a value or a question comes.
 func (m signingTime) permit(key ed25519.PrivateKey, paths ...string) *apiv1.UploadPermit {
 	return &apiv1.UploadPermit{
-		Author:    wire.KeyString([32]byte(key.Public().(ed25519.PublicKey))),
+		Author:    peerID(key),
 		Hlc:       fmt.Sprintf("%016x", m.hlc),
 		Signature: wire.Sign(key, api.PermitContext, m.network, api.PermitHash(m.hlc, paths...)),
 	}

@@ -25,7 +25,7 @@ type Target struct {
 	// Address is the path of a socket, or an http or https URL. The other fields are for https.
 	Address string
 	// Cert and Key are files of the client's certificate, in PEM form. Without Cert, Key is an identity key, and a
-	// certificate is made of it.
+	// certificate is made of it. The client signs its writes with an identity key; for any other key, the agent signs.
 	Cert, Key string
 	// CA is a file of the authorities that may sign for the agent; empty: those of the system.
 	CA string

@@ -267,10 +267,14 @@ func eachChunk(r io.Reader, fn func([]byte) error) error {
 func (c *Client) CheckWrite(ctx context.Context, paths []string) error {
 	request := &apiv1.ClockRequest{Paths: paths, CheckRights: true}
 	s, signs := c.KV.(signing)
-	if signs {
-		s, signs = s.loaded()
+	if signs && len(paths) > 0 {
+		var err error
+		s, err = s.loaded(ctx, paths[0])
+		if err != nil {
+			return failed(err)
+		}
 	}
-	if signs { // the rights are those of the key
+	if s.key != nil { // the rights are those of the key
 		at, err := s.clock(ctx, paths...)
 		if err != nil {
 			return failed(err)

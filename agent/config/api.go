@@ -1,11 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
+	"syncagent/acl"
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
 )
@@ -16,9 +19,10 @@ const maxSocketPath = 107
 // SocketMode is the key of the socket's mode, which is the default while a decimal number stands there.
 const SocketMode = "api.socket_mode"
 
-// LocalRuleConfig says what a user of this host may do by the socket. Rules and As exclude each other.
+// LocalRuleConfig says what a user of this host may do by the socket, or a name in a certificate over TLS.
+// Rules and As exclude each other.
 type LocalRuleConfig struct {
-	User  string   `yaml:"user"`  // name or number; this or Group
+	User  string   `yaml:"user"`  // name, number, cn:NAME or spiffe://...; this or Group
 	Group string   `yaml:"group"` // name or number
 	Rules []string `yaml:"rules"` // "/PATH read", "/PATH write", "/PATH rw" or "control"
 	As    string   `yaml:"as"`    // alias in the policy: may what that identity may
@@ -77,7 +81,11 @@ func (c *Config) checkLocalRules(k *check) {
 		if (len(r.Rules) == 0) == (r.As == "") {
 			k.add(key, "want either rules, or as with the alias of an identity")
 		}
-		k.user(key+".user", r.User)
+		if access.IsCertificateName(r.User) {
+			r.checkCertificate(k, key)
+		} else {
+			k.user(key+".user", r.User)
+		}
 		k.group(key+".group", r.Group)
 		for j, text := range r.Rules {
 			key := fmt.Sprintf("%s.rules[%d]", key, j)
@@ -87,5 +95,15 @@ func (c *Config) checkLocalRules(k *check) {
 			path, _, _ := strings.Cut(text, " ")
 			k.missing(key, usertext.CheckPath(path))
 		}
+	}
+}
+
+// checkCertificate checks a rule for a name in a certificate. Like an unknown user, its faults grant nothing and do not stop the agent.
+func (c *LocalRuleConfig) checkCertificate(k *check, key string) {
+	if !acl.IsSubject(c.User) {
+		k.missing(key+".user", fmt.Errorf("want cn:NAME or spiffe://DOMAIN/PATH, without spaces or patterns, not %q", c.User))
+	}
+	if slices.Contains(c.Rules, "control") {
+		k.missing(key+".rules", errors.New("a name in a certificate can only read and write: remove control"))
 	}
 }

@@ -60,6 +60,9 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 		warnings = append(warnings, values.Warnings(ctx, ops))
 	}
 	for i, w := range s.service.Store.WriteEach(ctx, allowed) {
+		if w.Err == nil {
+			values.LogWrite(ctx, w.Version)
+		}
 		answer(places[i], warnings[i].Response(w.Version, len(allowed[i])), w.Err)
 	}
 	return connect.NewResponse(&apiv1.ManyResponse{Results: results}), nil

@@ -80,7 +80,7 @@ type Server struct {
 func New(stop context.Context, o Options) *Server {
 	valuesOf := func(store kv.Store, files bool) *kv.Service {
 		return kv.New(stop, kv.Options{
-			Store: store, Files: files, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, LimitRead: limitRead,
+			Store: store, Files: files, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, Log: o.Log, LimitRead: limitRead,
 		})
 	}
 	s := &Server{

@@ -35,6 +35,7 @@ syncagent acl apply policy.txt; echo new >tls.key`)
 			before: `web1: cp /etc/syncagent/ca.* .; cd /etc/syncagent; sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; s|^    key: ""|    key: /etc/syncagent/server.key|; s|client_ca: ""|client_ca: /etc/syncagent/ca.crt|' syncagent.yaml; systemctl restart syncagent`,
 		},
 		example{begins: "export SYNCAGENT_SERVER", on: "web1"},
+		example{begins: "local_rules:", except: "TestSetupOfReplds in test/e2e writes by such entries"},
 		example{begins: "package main", except: "TestDocumentPrograms compiles it"},
 		example{begins: "require syncagent", except: "TestDocumentModule uses it"},
 		example{begins: "c, err :=", except: "agent/client has examples that run"},

@@ -2494,7 +2494,10 @@ type ClockResponse struct {
 	Network string `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
 	// With a permit, the permission bits that each path has, or had before it was deleted or expired; 0: none. A put that
 	// names no mode has to bring them.
-	Modes         []uint32 `protobuf:"varint,3,rep,packed,name=modes,proto3" json:"modes,omitempty"`
+	Modes []uint32 `protobuf:"varint,3,rep,packed,name=modes,proto3" json:"modes,omitempty"`
+	// The peer ID of the key in the caller's certificate, if that is an Ed25519 key which the policy does not know. Its signature has no
+	// rights, so the client should let the agent sign: by Put, Batch and the like.
+	SignsFor      string `protobuf:"bytes,4,opt,name=signs_for,json=signsFor,proto3" json:"signs_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2548,6 +2551,13 @@ func (x *ClockResponse) GetModes() []uint32 {
 		return x.Modes
 	}
 	return nil
+}
+
+func (x *ClockResponse) GetSignsFor() string {
+	if x != nil {
+		return x.SignsFor
+	}
+	return ""
 }
 
 type RelayRequest struct {
@@ -11482,11 +11492,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fClockRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x122\n" +
 	"\x06permit\x18\x02 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\x12!\n" +
-	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"Q\n" +
+	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"n\n" +
 	"\rClockResponse\x12\x10\n" +
 	"\x03hlc\x18\x01 \x01(\tR\x03hlc\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x14\n" +
-	"\x05modes\x18\x03 \x03(\rR\x05modes\"w\n" +
+	"\x05modes\x18\x03 \x03(\rR\x05modes\x12\x1b\n" +
+	"\tsigns_for\x18\x04 \x01(\tR\bsignsFor\"w\n" +
 	"\fRelayRequest\x12\x14\n" +
 	"\x05write\x18\x01 \x01(\fR\x05write\x12\x18\n" +
 	"\aentries\x18\x02 \x03(\fR\aentries\x127\n" +

@@ -3,11 +3,11 @@ package fleet
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"time"
 
-	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
@@ -39,7 +39,7 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 		return nil, err
 	}
 	c, rights := access.CallerOf(ctx), q.values.Store.Policy()
-	if rights == nil || !readsBelow(rights, prefix, func(path string) bool { return c.MayRead(rights, path) || c.MayWrite(rights, path) }) {
+	if rights == nil || !readsBelow(slices.Values(c.Prefixes(rights)), prefix, func(path string) bool { return c.MayRead(rights, path) || c.MayWrite(rights, path) }) {
 		return nil, c.Denied("wait for " + prefix)
 	}
 	hosts, err := q.membersFor(ctx, r)
@@ -47,7 +47,7 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 		return nil, err
 	}
 	blind := func(h *hostProgress) bool {
-		return h.key != q.own.Self && !readsBelow(rights, prefix, func(path string) bool { return rights.MayReadPath(h.key, path) })
+		return h.key != q.own.Self && !readsBelow(rights.Prefixes(), prefix, func(path string) bool { return rights.MayReadPath(h.key, path) })
 	}
 	hosts = slices.DeleteFunc(hosts, blind)
 	needed := len(hosts)
@@ -83,9 +83,9 @@ func (q *Querier) catchUp(ctx context.Context, r *apiv1.WaitRequest) (*apiv1.Wai
 	return out, nil
 }
 
-// readsBelow reports whether somebody has a right to a prefix, or to a part of it.
-func readsBelow(rights *acl.Policy, prefix string, may func(path string) bool) bool {
-	for ruled := range rights.Prefixes() {
+// readsBelow reports whether somebody has a right to a prefix, or to one of the prefixes of rules below it.
+func readsBelow(rules iter.Seq[string], prefix string, may func(path string) bool) bool {
+	for ruled := range rules {
 		if record.Covers(prefix, ruled) && !record.Reserved(ruled) && may(ruled) {
 			return true
 		}

@@ -95,6 +95,9 @@ func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Vers
 		}
 		return notArrived(err) && !s.Files // a mirror has other files to see to, and tries again
 	})
+	if err == nil {
+		s.LogWrite(ctx, v)
+	}
 	if errors.Is(err, crdtstore.ErrDenied) && !s.direct {
 		err = cmp.Or(s.CheckWrite(ctx, ops), err) // it names the hosts that may
 	}

@@ -23,11 +23,12 @@ type Reading struct {
 	Snapshot
 	Prefix string
 	sees   func(path string) bool
-	all    bool // the caller sees everything that the snapshot shows
+	caller *access.Caller // may be nil with all
+	all    bool           // the caller sees everything that the snapshot shows
 }
 
 func newReading(snap Snapshot, clean string, c *access.Caller, p *acl.Policy) *Reading {
-	return &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
+	return &Reading{Snapshot: snap, Prefix: clean, caller: c, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
 }
 
 var errFound = errors.New("found")

@@ -12,6 +12,7 @@ package kv
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"syncagent/agent/index"
@@ -28,6 +29,7 @@ type Options struct {
 	Network record.NetworkID
 	Indexes *index.Set
 	Now     func() time.Time // agent time
+	Log     *slog.Logger     // gets the writes that the agent signs for names in certificates
 	// Files says that the callers are mirrors and templates. They follow what the agent shows and ask Known about the rest, so a value
 	// that has not arrived is not found, and their writes are crdtstore.Op.Mirrored.
 	Files bool

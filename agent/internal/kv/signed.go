@@ -37,7 +37,7 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 	if err != nil {
 		return nil, err
 	}
-	answer := &apiv1.ClockResponse{Hlc: hlc.String(), Network: s.Network.String()}
+	answer := &apiv1.ClockResponse{Hlc: hlc.String(), Network: s.Network.String(), SignsFor: s.signsFor(ctx)}
 	if r.Msg.GetPermit() == nil {
 		return connect.NewResponse(answer), nil
 	}

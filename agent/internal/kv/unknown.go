@@ -205,7 +205,7 @@ func (b *Reading) readableParts(p *acl.Policy) (parts []string) {
 	if b.all {
 		return []string{b.Prefix}
 	}
-	for below := range p.Prefixes() {
+	for _, below := range b.caller.Prefixes(p) {
 		if record.Covers(b.Prefix, below) && !b.hidden(below) {
 			parts = append(parts, below)
 		}

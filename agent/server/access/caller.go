@@ -116,7 +116,11 @@ func (c *Caller) Denied(what string) error {
 		return denied(what+": denied by local_rules or the policy",
 			"local_rules in the agent's configuration says what users of this host may do\n"+api.CodeDenied.Hint())
 	}
-	return fmt.Errorf("%s: %w", what, crdtstore.ErrDenied)
+	err := fmt.Errorf("%s: %w", what, crdtstore.ErrDenied)
+	if _, byName := c.ByName(); byName {
+		return denied(err.Error(), "local_rules in the agent's configuration can let "+c.Name+" read and write\n"+api.CodeDenied.Hint())
+	}
+	return err
 }
 
 // actAsAgent is the way to do what only callers may that act as the agent.

@@ -36,7 +36,7 @@ func TestReadsAlike(t *testing.T) {
 		}
 		return acl.CompileFile(record.NetworkID{}, f)
 	}
-	c := &Caller{Rights: subjectRights{"cn:r"}}
+	c := &Caller{Rights: subjectRights{names: []string{"cn:r"}}}
 	for _, test := range []struct {
 		a, b, prefix string
 		alike        bool

@@ -71,7 +71,11 @@ func (ch *Chain) Caller(p *acl.Policy, clientCAs *x509.CertPool, now time.Time) 
 		return nil, err
 	}
 	text := strings.Join(names, " ")
-	return &Caller{Name: text, Rights: subjectRights(names), Mark: markOf(text)}, nil
+	rights := subjectRights{names: names}
+	if key, ok := leaf.PublicKey.(ed25519.PublicKey); ok {
+		rights.key = new(record.PublicKey(key))
+	}
+	return &Caller{Name: text, Rights: rights, Mark: markOf(text)}, nil
 }
 
 // identity returns the caller whose identity key a certificate holds, nil if the policy never named the key.
@@ -135,11 +139,3 @@ func (k identityRights) MayRead(p *acl.Policy, path string) bool {
 func (k identityRights) MayWrite(p *acl.Policy, path string) bool {
 	return p.MayWritePath(record.PublicKey(k), path)
 }
-
-// subjectRights are those of names in a certificate: to read where a rule says so.
-type subjectRights []string
-
-func (n subjectRights) MayRead(p *acl.Policy, path string) bool {
-	return slices.ContainsFunc(n, func(name string) bool { return p.MaySubjectRead(name, path) })
-}
-func (subjectRights) MayWrite(*acl.Policy, string) bool { return false }

@@ -12,9 +12,9 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// LocalRule says what a user or a group of this host may do by the socket.
+// LocalRule says what a user or a group of this host may do by the socket, or a name in a certificate over TLS.
 type LocalRule struct {
-	User  string   // name or number; this or Group
+	User  string   // name, number, "cn:NAME" or "spiffe://..."; this or Group
 	Group string   // name or number
 	Rules []string // "/PATH read", "/PATH write", "/PATH rw" or "control"; these or As
 	As    string   // alias in the policy: may what that identity may
@@ -36,7 +36,8 @@ func CheckRule(text string) error {
 type LocalRules []localRule
 
 type localRule struct {
-	user, group int // -1: not by this
+	user, group int    // -1: not by this
+	subject     string // the name in a certificate; empty: the rule is for the socket
 	control     bool
 	paths       []pathRule
 	as          string
@@ -73,7 +74,9 @@ func ParseLocalRules(list []LocalRule) LocalRules {
 
 func (c *LocalRule) parse() localRule {
 	r := localRule{user: -1, group: -1, as: c.As, text: fmt.Sprintf("%q as %q", c.Rules, c.As)}
-	if id, err := usertext.User(c.User); c.User != "" && err == nil {
+	if IsCertificateName(c.User) {
+		r.subject = c.User
+	} else if id, err := usertext.User(c.User); c.User != "" && err == nil {
 		r.user = id
 	}
 	if id, err := usertext.Group(c.Group); c.Group != "" && err == nil {
@@ -89,15 +92,16 @@ func (c *LocalRule) parse() localRule {
 	return r
 }
 
-// Local returns the caller for the credentials of a socket; own is the agent's user. Without rules every caller acts as
-// the agent. Root and the agent's own user do in any case: they can read the store and the key.
+// Local returns the caller for the credentials of a socket; own is the agent's user. Without rules for the socket every
+// caller acts as the agent. Root and the agent's own user do in any case: they can read the store and the key.
 func (l LocalRules) Local(own uint32, of Credentials) (*Caller, error) {
 	name := fmt.Sprintf("uid %d", of.UID)
 	if of.UID == noID {
 		name = "uid unknown"
 	}
 	privileged := of.UID == 0 || of.UID == own
-	if len(l) == 0 || privileged {
+	limited := slices.ContainsFunc(l, func(r localRule) bool { return r.subject == "" })
+	if !limited || privileged {
 		c := AsAgent(name)
 		c.Privileged = privileged
 		return c, nil

@@ -104,8 +104,10 @@ func Open(c Config, o Options) (*Listeners, error) {
 }
 
 func newListeners(o Options) *Listeners {
-	return &Listeners{options: o, metrics: newMetrics(o.Registerer), auth: &tlsAuth{options: o, now: time.Now},
+	l := &Listeners{options: o, metrics: newMetrics(o.Registerer),
 		changed: pause.NewSignal(), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
+	l.auth = &tlsAuth{options: o, now: time.Now, rules: &l.rules}
+	return l
 }
 
 // Socket is the listener on the unix socket.

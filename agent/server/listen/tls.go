@@ -117,6 +117,7 @@ type tlsAuth struct {
 	options Options
 	now     func() time.Time
 	ending  endingClients
+	rules   *atomic.Pointer[access.LocalRules] // in force
 
 	mu     sync.Mutex // held while files are read, for which handshakes do not wait
 	wanted TLS
@@ -213,7 +214,11 @@ func urlOf(address string, cert *x509.Certificate) string {
 }
 
 func (a *tlsAuth) identify(chain *access.Chain) (*access.Caller, error) {
-	return chain.Caller(a.options.Policy(), a.current().clientCAs, a.now())
+	c, err := chain.Caller(a.options.Policy(), a.current().clientCAs, a.now())
+	if err != nil {
+		return nil, err
+	}
+	return a.rules.Load().Extend(c), nil
 }
 
 // expirySoon is how long before the end of a certificate it is time to make the next.

@@ -68,7 +68,10 @@ func TestCertificateEndsWhileConnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	policy := acl.CompileFile(record.NetworkID{}, f)
-	auth := &tlsAuth{options: Options{Policy: func() *acl.Policy { return policy }}, now: func() time.Time { return now }}
+	l := newListeners(Options{Policy: func() *acl.Policy { return policy }})
+	l.rules.Store(&access.LocalRules{})
+	auth := l.auth
+	auth.now = func() time.Time { return now }
 	auth.files.Store(&tlsFiles{})
 	ours, theirs := net.Pipe()
 	c := &conn{Conn: ours}

@@ -2,7 +2,12 @@ package aclcmd
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +22,9 @@ func ImportReplds(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import-replds FILE",
 		Short: "Convert an access list of replds to a policy",
-		RunE:  cli.Run(env, runImportReplds),
+		Long: `Convert an access list of replds to a policy, and print it. Standard error says what the policy
+still needs, and suggests entries of local_rules with which clients keep their certificates.`,
+		RunE: cli.Run(env, runImportReplds),
 	}
 }
 
@@ -33,6 +40,48 @@ func runImportReplds(_ context.Context, env *cli.Env, args []string) error {
 	for _, n := range needs {
 		env.Note("the policy still needs %s", n)
 	}
+	policy, err := acl.Parse(text)
+	if err != nil {
+		return err
+	}
+	suggestLocalRules(env, clientRules(policy))
 	_, err = env.Stdout.Write(text)
 	return err
+}
+
+// clientRules returns the rules of a converted list by the common name that they are for. It leaves out the peers, which need keys.
+func clientRules(policy *acl.File) map[string][]acl.Rule {
+	clients := map[string][]acl.Rule{}
+	for _, r := range policy.Rules {
+		name := "cn:" + r.Subject
+		if acl.IsSubject(name) && !acl.IsSubject(r.Subject) && !strings.HasPrefix(r.Subject, "@") {
+			clients[name] = append(clients[name], r)
+		}
+	}
+	maps.DeleteFunc(clients, func(_ string, rules []acl.Rule) bool {
+		return slices.ContainsFunc(rules, func(r acl.Rule) bool { return r.Op == acl.Peer })
+	})
+	return clients
+}
+
+// suggestLocalRules prints entries that give the clients exactly the rights of their rules.
+func suggestLocalRules(env *cli.Env, clients map[string][]acl.Rule) {
+	if len(clients) == 0 {
+		return
+	}
+	var entries strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(clients)) {
+		var texts []string
+		var all acl.Op
+		for _, r := range clients[name] {
+			texts = append(texts, strconv.Quote(r.Path+" "+r.Op.String()))
+			all |= r.Op
+		}
+		fmt.Fprintf(&entries, "\n  - {user: %q, rules: [%s]}", name, strings.Join(texts, ", "))
+		if all == acl.Write {
+			entries.WriteString("  # enough for put and batch; import needs rw")
+		}
+	}
+	env.Note("clients can keep their certificates, and then need no lines in the policy. Add this to syncagent.yaml on the hosts that they call,\n"+
+		"and let those hosts read and write the paths:\nlocal_rules:%s", entries.String())
 }

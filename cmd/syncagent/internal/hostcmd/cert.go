@@ -38,7 +38,7 @@ func Cert() *cobra.Command {
 
   syncagent cert server                    for this host: api.tls.cert and api.tls.key
   syncagent cert server web2 10.0.0.5      for another agent, by the same authority
-  syncagent cert client grafana            for a read-only client: cn:grafana in the policy
+  syncagent cert client grafana            for a client that rules call cn:grafana
   syncagent cert client --key deploy.key   for an identity key, which needs no authority
 
 The first one also creates the authority, ca.crt and ca.key. Clients need ca.crt; do not keep

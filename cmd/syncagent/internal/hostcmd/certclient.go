@@ -23,8 +23,8 @@ func CertClient(env *cli.Env) *cobra.Command {
 		Use:   "client NAME | --key FILE",
 		Short: "Create a client certificate for a name or an identity key",
 		Long: `Create a client certificate: NAME.crt and NAME.key. In the policy, the client is cn:NAME; it
-can only be given read rights. NAME may also be a SPIFFE ID, spiffe://DOMAIN/PATH; the files
-are then named after its last segment.
+can be given read rights there, and write rights in local_rules of an agent. NAME may also be
+a SPIFFE ID, spiffe://DOMAIN/PATH; the files are then named after its last segment.
 
 With --key, create a certificate that the identity key in FILE signs itself: the client then
 has the rights of that identity. Only the .crt file is written.

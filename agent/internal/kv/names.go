@@ -1,0 +1,28 @@
+package kv
+
+import (
+	"context"
+
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+)
+
+// The agent signs the writes of a caller that it knows by a name in a certificate.
+
+// signsFor returns the key in the caller's certificate if the caller could take it for an identity key, but the policy does not know it.
+func (s *Service) signsFor(ctx context.Context) string {
+	key, _ := access.CallerOf(ctx).ByName()
+	p := s.Store.Policy()
+	if key == nil || p == nil || p.Known(*key) {
+		return ""
+	}
+	return key.String()
+}
+
+// LogWrite logs a stored write if its caller is known by name. The history has only the agent as its author.
+func (s *Service) LogWrite(ctx context.Context, v record.Version) {
+	c := access.CallerOf(ctx)
+	if _, byName := c.ByName(); byName {
+		s.Log.Info("signed a write for a client", "caller", c.Name, "version", v.String())
+	}
+}

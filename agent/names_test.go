@@ -1,0 +1,160 @@
+package agent_test
+
+import (
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+)
+
+// useRules puts local rules in force.
+func (a *tlsAgent) useRules(rules ...agent.LocalRuleConfig) {
+	a.t.Helper()
+	c := a.config
+	c.LocalRules = rules
+	if _, _, err := a.agent.Reload(c); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// grafanaWith returns a Go client with a certificate for cn:grafana, which takes this agent for so many.
+func (a *tlsAgent) grafanaWith(key crypto.Signer, agents int) *client.Client {
+	a.t.Helper()
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.sign(a.ca, key, nil).Certificate[0]})
+	dir := a.t.TempDir()
+	target := client.Target{Address: a.url, Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: a.config.API.TLS.ClientCA}
+	if err := errors.Join(os.WriteFile(target.Key, text, 0o600), os.WriteFile(target.Cert, certificate, 0o600)); err != nil {
+		a.t.Fatal(err)
+	}
+	c, err := client.DialTargets(slices.Repeat([]client.Target{target}, agents)...)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.t.Cleanup(c.Close)
+	return c
+}
+
+func (a *tlsAgent) entry(path string) *apiv1.Entry {
+	a.t.Helper()
+	r, err := a.client.KV.Get(a.t.Context(), connect.NewRequest(&apiv1.GetRequest{Path: path, WithoutValue: true}))
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return r.Msg.GetEntry()
+}
+
+// The agent signs every kind of write for a name, whatever key its certificate has.
+func TestNameWrites(t *testing.T) {
+	a, ctx := newTLSAgent(t), t.Context()
+	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/certs write"}}) // the policy lets it read there
+	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, key := range map[string]crypto.Signer{"rsa": rsaKey, "ecdsa": otherKey(t), "ed25519": newKey(t)} {
+		c, path := a.grafanaWith(key, 1), "/certs/"+kind
+		written := func(version string, err error) string {
+			t.Helper()
+			if err != nil {
+				t.Fatalf("%s: %v", kind, err)
+			}
+			return version
+		}
+		first := written(c.Put(ctx, path, []byte("public"), client.Mode(0o644)))
+		written(c.Put(ctx, path, make([]byte, 300<<10)))
+		written(c.Delete(ctx, path))
+		written(c.Batch(ctx, client.Put(path, []byte("private"), client.Mode(0o600)), client.Put(path+"2", nil)))
+		_, err := c.KV.Restore(ctx, connect.NewRequest(&apiv1.RestoreRequest{Path: path, Version: first}))
+		if e := a.entry(path); err != nil || e.GetAlias() != "web1" || e.GetMode() != 0o600 {
+			t.Errorf("%s: restored %v, %v", kind, e, err)
+		}
+		if err := c.CheckWrite(ctx, []string{path}); err != nil {
+			t.Errorf("%s: dry run: %v", kind, err)
+		}
+		if _, err := c.Put(ctx, "/hush/key", nil); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("%s writes elsewhere: %v", kind, err)
+		}
+	}
+}
+
+func TestIdentityWithANameSignsForItself(t *testing.T) {
+	a, ctx := newTLSAgent(t), t.Context()
+	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/ rw"}})
+	for path, c := range map[string]*client.Client{
+		"/certs/certified": a.grafanaWith(a.keys["writer"], 1),
+		"/certs/given":     a.grafanaWith(newKey(t), 1).WithKey(a.keys["writer"], ""),
+	} {
+		if _, err := c.Put(ctx, path, nil); err != nil || a.entry(path).GetAlias() != "writer" {
+			t.Errorf("%s: %v, by %s", path, err, a.entry(path).GetAlias())
+		}
+		if _, err := c.Put(ctx, "/hush/key", nil); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("%s has the rights of the name: %v", path, err)
+		}
+	}
+	if got := codeOfCall(a.kvOf(a.identity("reader")).Put(ctx, put("/certs/web", "v"))); got != agent.CodeDenied {
+		t.Errorf("an identity that calls itself grafana: %q", got)
+	}
+}
+
+// A reload takes the rights of an entry from open connections, too.
+func TestNameLosesItsEntry(t *testing.T) {
+	a, ctx := newTLSAgent(t), t.Context()
+	id := &url.URL{Scheme: "spiffe", Host: "corp.example", Path: "/ci"}
+	a.useRules(agent.LocalRuleConfig{User: id.String(), Rules: []string{"/hush rw"}})
+	certificate := a.sign(a.ca, otherKey(t), func(c *x509.Certificate) { c.URIs = []*url.URL{id} })
+	kv := a.kvOf(certificate)
+	if _, err := kv.Put(ctx, put("/hush/key", "v")); err != nil {
+		t.Fatal(err)
+	}
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	stream, err := kv.Watch(limited, connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{"/hush"}}))
+	if err != nil || !stream.Receive() {
+		t.Fatalf("watch: %v", err)
+	}
+	a.useRules()
+	for stream.Receive() { // until it breaks
+	}
+	if connect.CodeOf(stream.Err()) == connect.CodeDeadlineExceeded {
+		t.Error("the watch stays open")
+	}
+	if got := codeOfCall(a.kvOf(certificate).Put(ctx, put("/hush/key", "v"))); got != agent.CodeDenied {
+		t.Errorf("without an entry: %q", got)
+	}
+}
+
+// An entry gives no more than the agent has, and a client with other agents learns that.
+func TestNameWithMoreRightsThanItsAgent(t *testing.T) {
+	a, ctx := newTLSAgent(t), t.Context()
+	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/drop/x read", "/hush write"}})
+	c := a.grafanaWith(otherKey(t), 2)
+	policy := []string{"identity web1 " + a.key.String(), "web1 peer", "web1 /certs rw", "web1 /drop write"}
+	a.testAgent.apply(a.network.Policy(2, nil, policy...))
+	if _, err := c.Put(ctx, "/hush/key", nil); !errors.Is(err, client.ErrDenied) {
+		t.Errorf("put: %v", err)
+	}
+	_, err := c.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: "/"}))
+	if api.CodeOf(err) != api.CodeReadsLess {
+		t.Errorf("count: %v", err)
+	}
+}
