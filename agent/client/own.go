@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"io"
 	"slices"
 	"time"
@@ -184,7 +183,7 @@ func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader,
 	var first bytes.Buffer
 	back := rewinder(r)
 	n, err := io.CopyN(&first, r, wire.MaxInlineValue+1)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && err != io.EOF { //nolint:errorlint // see errSource
 		return nil, err
 	}
 	drafts[0].narrow, drafts[0].complete = narrow || put.GetNarrow(), complete
@@ -231,7 +230,7 @@ func (s signing) uploadLarge(ctx context.Context, put *apiv1.PutRequest, d *draf
 			err = stream.Send(&apiv1.UploadRequest{Relay: write})
 		}
 	}
-	return finishUpload(stream, err)
+	return finishUpload(ctx, stream, err)
 }
 
 // rewinder returns a function that takes r back to where it is now. It returns false if r can be read only once.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -22,7 +23,7 @@ func TestUploadWhoseSourceFails(t *testing.T) {
 		ended <- err
 		return answer, err
 	})
-	gone := errors.New("the disk is gone")
+	gone := fmt.Errorf("the server is gone: %w", io.EOF)
 	source := io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), readerFunc(func([]byte) (int, error) { return 0, gone }))
 	if _, err := c.Upload(t.Context(), &apiv1.PutRequest{Path: "/half"}, source); !errors.Is(err, gone) {
 		t.Errorf("upload: %v", err)

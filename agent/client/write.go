@@ -231,13 +231,16 @@ func (c *Client) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader,
 	if err == nil {
 		err = eachChunk(r, func(chunk []byte) error { return stream.Send(&apiv1.UploadRequest{Data: chunk}) })
 	}
-	return finishUpload(stream, err)
+	return finishUpload(ctx, stream, err)
 }
 
 // finishUpload ends an upload. When the agent ended it first, its answer says why.
-func finishUpload(stream *connect.ClientStreamForClient[apiv1.UploadRequest, apiv1.WriteResponse], err error) (*apiv1.WriteResponse, error) {
-	if err != nil && !errors.Is(err, io.EOF) {
+func finishUpload(ctx context.Context, stream *connect.ClientStreamForClient[apiv1.UploadRequest, apiv1.WriteResponse], err error) (*apiv1.WriteResponse, error) {
+	if err != nil && (errors.Is(err, errSource) || !errors.Is(err, io.EOF)) {
 		return nil, err
+	}
+	if err := ctx.Err(); err != nil { // the source may have ended for the same reason
+		return nil, api.ErrorOf(err)
 	}
 	r, err := stream.CloseAndReceive()
 	if err != nil {
@@ -246,12 +249,15 @@ func finishUpload(stream *connect.ClientStreamForClient[apiv1.UploadRequest, api
 	return r.Msg, nil
 }
 
+// errSource marks an error of the source of an upload. It may wrap io.EOF, which is then neither the end of the value nor of the stream.
+var errSource = errors.New("read the value")
+
 // eachChunk cuts the data of r into chunks of one size and calls fn for each. Only the last may be shorter.
 func eachChunk(r io.Reader, fn func([]byte) error) error {
 	for {
 		chunk, err := wire.ReadChunk(r)
 		if err != nil {
-			return fmt.Errorf("read the value: %w", err)
+			return fmt.Errorf("%w: %w", errSource, err)
 		}
 		if len(chunk) == 0 {
 			return nil

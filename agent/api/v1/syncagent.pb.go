@@ -8013,7 +8013,10 @@ type UploadRequest struct {
 	// was sent.
 	Relay *RelayRequest `protobuf:"bytes,3,opt,name=relay,proto3" json:"relay,omitempty"`
 	// In the first message, if the client signs for itself; of put only the path counts then.
-	Permit        *UploadPermit `protobuf:"bytes,4,opt,name=permit,proto3" json:"permit,omitempty"`
+	Permit *UploadPermit `protobuf:"bytes,4,opt,name=permit,proto3" json:"permit,omitempty"`
+	// In the first message: the bytes of the whole value. With more or fewer, nothing is written. Set it if you can: some gRPC libraries
+	// end a stream before they cancel it. Without it, the agent waits 200 ms for such a cancellation, and then stores what it has.
+	Size          *int64 `protobuf:"varint,5,opt,name=size,proto3,oneof" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8074,6 +8077,13 @@ func (x *UploadRequest) GetPermit() *UploadPermit {
 		return x.Permit
 	}
 	return nil
+}
+
+func (x *UploadRequest) GetSize() int64 {
+	if x != nil && x.Size != nil {
+		return *x.Size
+	}
+	return 0
 }
 
 // Proves who will sign a write, before the write arrives. So only an author who may write the paths can upload a large value or
@@ -11954,12 +11964,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04here\x18\x02 \x01(\tR\x04here\x12\x14\n" +
 	"\x05there\x18\x03 \x01(\tR\x05there\x120\n" +
 	"\x04kind\x18\x04 \x01(\x0e2\x1c.syncagent.v1.DifferenceKindR\x04kind\x126\n" +
-	"\x06reason\x18\x05 \x01(\x0e2\x1e.syncagent.v1.DifferenceReasonR\x06reason\"\xb5\x01\n" +
+	"\x06reason\x18\x05 \x01(\x0e2\x1e.syncagent.v1.DifferenceReasonR\x06reason\"\xd7\x01\n" +
 	"\rUploadRequest\x12*\n" +
 	"\x03put\x18\x01 \x01(\v2\x18.syncagent.v1.PutRequestR\x03put\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x120\n" +
 	"\x05relay\x18\x03 \x01(\v2\x1a.syncagent.v1.RelayRequestR\x05relay\x122\n" +
-	"\x06permit\x18\x04 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\"V\n" +
+	"\x06permit\x18\x04 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\x12\x17\n" +
+	"\x04size\x18\x05 \x01(\x03H\x00R\x04size\x88\x01\x01B\a\n" +
+	"\x05_size\"V\n" +
 	"\fUploadPermit\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x12\x10\n" +
 	"\x03hlc\x18\x02 \x01(\tR\x03hlc\x12\x1c\n" +
@@ -12745,6 +12757,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 	}
 	file_agent_api_v1_syncagent_proto_msgTypes[43].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[46].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[97].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

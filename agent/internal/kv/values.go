@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -17,6 +18,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/pause"
 )
 
 // Values over 256 KiB go through the API in pieces: none is ever whole in memory.
@@ -47,6 +49,9 @@ func (s *Service) ReadValue(ctx context.Context, op *crdtstore.Op, r io.Reader) 
 	return nil, err
 }
 
+// resetWait is how long a gRPC upload without a size can be cancelled after its end. To cancel, Node ends a stream and only then resets it.
+const resetWait = 200 * time.Millisecond
+
 // Upload serves writes of values of any size.
 func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1.UploadRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	in := &uploadReader{ctx: ctx, stream: stream, limitRead: s.LimitRead}
@@ -61,6 +66,8 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 	signed := first.GetPermit() != nil
 	switch { // before the value comes
 	case err != nil:
+	case first.GetSize() < 0:
+		err = BadRequest("size: want 0 or more bytes, not %d", first.GetSize())
 	case first.GetRelay() != nil:
 		err = BadRequest("relay is for the last message of an upload; a client that signs begins with a permit")
 	case signed:
@@ -71,7 +78,7 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 	if err != nil {
 		return nil, err
 	}
-	in.rest = first.GetData()
+	in.rest, in.size = first.GetData(), first.Size
 	done, err := s.ReadValue(ctx, &op, in)
 	if err != nil {
 		return nil, err
@@ -85,6 +92,10 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 	case in.signed != nil:
 		return nil, BadRequest("the first message brought no permit")
 	}
+	mayBeCut := in.size == nil && stream.Peer().Protocol != connect.ProtocolConnect
+	if mayBeCut && !pause.For(ctx, resetWait) {
+		return nil, ctx.Err()
+	}
 	op.Complete = api.Complete(stream.RequestHeader().Get(api.CompleteHeader), false)
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
 }
@@ -95,6 +106,8 @@ type uploadReader struct {
 	stream    *connect.ClientStream[apiv1.UploadRequest]
 	limitRead func(context.Context) (received func(bytes int))
 	rest      []byte
+	size      *int64              // that the first message announced; nil: none
+	got       int64               // bytes of all messages so far
 	signed    *apiv1.RelayRequest // the client's own write, from the last message
 }
 
@@ -106,7 +119,9 @@ func (u *uploadReader) receive() (*apiv1.UploadRequest, error) {
 		}
 		return nil, io.EOF
 	}
-	received(len(u.stream.Msg().GetData()))
+	n := len(u.stream.Msg().GetData())
+	received(n)
+	u.got += int64(n)
 	return u.stream.Msg(), nil
 }
 
@@ -114,10 +129,14 @@ func (u *uploadReader) Read(p []byte) (int, error) {
 	for len(u.rest) == 0 {
 		m, err := u.receive()
 		switch {
+		case u.size != nil && u.got > *u.size:
+			return 0, BadRequest("the value is longer than its size of %d bytes; nothing was written", *u.size)
+		case u.size != nil && u.got < *u.size && errors.Is(err, io.EOF):
+			return 0, BadRequest("the value ended after %d of %d bytes; nothing was written", u.got, *u.size)
 		case err != nil:
 			return 0, err
-		case m.GetPut() != nil || m.GetPermit() != nil:
-			return 0, BadRequest("put and permit are for the first message of an upload")
+		case m.GetPut() != nil || m.GetPermit() != nil || m.Size != nil:
+			return 0, BadRequest("put, permit and size are for the first message of an upload")
 		case u.signed != nil:
 			return 0, BadRequest("relay is for the last message of an upload")
 		}
