@@ -126,6 +126,8 @@ const (
 	headerTimeout = 5 * time.Second
 	idleTimeout   = 2 * time.Minute
 	headerBytes   = 64 << 10 // a path of 1 KiB can triple by escaping
+	// pingTimeout is long because pings only keep idle watches open in proxies. A client that is suspended cannot answer them.
+	pingTimeout = 24 * time.Hour
 	// stopTimeout is what requests get to finish when the agent stops; then their connections are closed.
 	stopTimeout  = time.Second
 	closeTimeout = 10 * time.Second // for handlers to notice that, on a host that has much else to do
@@ -149,7 +151,7 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 			handler.ServeHTTP(answerWriter{w}, r)
 		}),
 		Protocols:         protocols,
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: streamsPerConn},
+		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: streamsPerConn, SendPingTimeout: signOfLife, PingTimeout: pingTimeout},
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    headerBytes,
@@ -160,6 +162,7 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 		h.ConnContext = own.ConnContext
 		if config := own.TLSConfig(); config != nil {
 			h.TLSConfig = config
+			h.ConnState = listen.LogHandshakes(log)
 			h.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug) // strangers must not fill the log
 			begin = func(l net.Listener) error { return h.ServeTLS(l, "", "") }
 		}

@@ -182,8 +182,9 @@ func (a *tlsAuth) config() *tls.Config {
 						sometimes.Do(func() {
 							a.options.Log.Info("api client refused", "from", c.RemoteAddr().String(), "error", err.Error())
 						})
+						return refusedError{err}
 					}
-					return err
+					return nil
 				},
 			}, nil
 		},
