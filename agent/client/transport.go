@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -46,16 +47,17 @@ func (t Target) endpoint() (e endpoint, err error) {
 	}
 	config, err := t.tls()
 	if err == nil {
-		e.transport = tlsTransport(e.base.Hostname(), config)
+		e.transport = t.tlsTransport(e.base.Hostname(), config)
 	}
 	return e, err
 }
 
-// tlsTransport speaks HTTP/2 over TLS with a host.
+// tlsTransport speaks HTTP/2 over TLS with a host. Each connection reads the authorities again, and takes the last good ones if that fails.
 //
 //nolint:staticcheck // the newer http.Transport takes no connection that was read from
-func tlsTransport(host string, config *tls.Config) *http2.Transport {
-	config.ServerName, config.NextProtos = host, []string{http2.NextProtoTLS}
+func (t Target) tlsTransport(host string, first *tls.Config) *http2.Transport {
+	var last atomic.Pointer[tls.Config]
+	last.Store(first)
 	return &http2.Transport{
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
@@ -63,6 +65,11 @@ func tlsTransport(host string, config *tls.Config) *http2.Transport {
 		ReadIdleTimeout: silentFor,
 		PingTimeout:     silentFor,
 		DialTLSContext: func(ctx context.Context, network, address string, _ *tls.Config) (net.Conn, error) {
+			if next, err := t.tls(); err == nil {
+				last.Store(next)
+			}
+			config := last.Load().Clone()
+			config.ServerName, config.NextProtos = host, []string{http2.NextProtoTLS}
 			return systemDialer().dialTLS(ctx, network, address, config)
 		},
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -17,6 +19,7 @@ import (
 	"golang.org/x/net/http2"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/keys"
 )
 
 // writeTLSFiles writes the certificate of an authority and an identity key.
@@ -126,5 +129,32 @@ func TestCertificateOfAnIdentityIsValidByAnyClock(t *testing.T) {
 	}
 	if leaf.NotBefore.After(time.Unix(0, 0)) || leaf.NotAfter.Before(time.Now().AddDate(100, 0, 0)) {
 		t.Errorf("valid from %s to %s", leaf.NotBefore, leaf.NotAfter)
+	}
+}
+
+func TestAuthorityIsReadAgain(t *testing.T) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s.EnableHTTP2 = true
+	s.StartTLS()
+	t.Cleanup(s.Close)
+	other, err := keys.TimelessCertificate(testKey(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, key := writeTLSFiles(t, other.Certificate[0])
+	c := dial(t, Target{Address: s.URL, Key: key, CA: ca})
+	connect := func() error {
+		defer c.Close()
+		return c.Fetch(t.Context(), "/", io.Discard)
+	}
+	if connect() == nil {
+		t.Fatal("the client trusts another authority")
+	}
+	next, _ := writeTLSFiles(t, s.Certificate().Raw)
+	if err := errors.Join(os.Rename(next, ca), connect()); err != nil {
+		t.Errorf("with the next authority: %v", err)
+	}
+	if err := errors.Join(os.Remove(ca), connect()); err != nil {
+		t.Errorf("while its file is missing: %v", err)
 	}
 }
