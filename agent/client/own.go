@@ -197,7 +197,7 @@ func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader,
 	drafts[0].Kind = wire.KindChunked
 	for attempt := 1; ; attempt++ {
 		w, err := s.uploadLarge(ctx, put, drafts[0], r)
-		if !conflicted(err, drafts) || attempt == signAttempts || !back() {
+		if !conflicted(err, drafts) || attempt == uploadAttempts || !back() {
 			return w, err
 		}
 	}

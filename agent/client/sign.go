@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,11 +18,14 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/pause"
 )
 
 const (
-	signAttempts = 5                // somebody else may write the same paths meanwhile
-	signAhead    = 15 * time.Minute // how far an agent's time may be ahead of ours; agents show what is 10 minutes ahead
+	signAttempts   = 20                    // somebody else may write the same paths meanwhile
+	uploadAttempts = 5                     // the same for a large value, which is sent again each time
+	signBackoff    = 10 * time.Millisecond // each attempt adds it to the longest pause before the next one
+	signAhead      = 15 * time.Minute      // how far an agent's time may be ahead of ours; agents show what is 10 minutes ahead
 )
 
 // relay signs entries and has the agent pass them on.
@@ -38,6 +42,8 @@ func (s signing) relay(ctx context.Context, drafts []*draft) (*apiv1.WriteRespon
 		if !conflicted(err, drafts) || attempt == signAttempts {
 			return nil, err
 		}
+		// Rivals that retry at once meet again. If ctx ends, the next call says so.
+		pause.For(ctx, mathrand.N(time.Duration(attempt)*signBackoff))
 	}
 }
 

@@ -141,3 +141,25 @@ func TestSignedUploadIsRepeated(t *testing.T) {
 		t.Errorf("%d uploads, the last of %d bytes", len(agent.uploads), len(agent.uploads[len(agent.uploads)-1]))
 	}
 }
+
+// crowded is an agent on which others write the same path first, so many times.
+type crowded struct {
+	*fakeAgent
+
+	rivals int
+}
+
+func (c *crowded) Relay(ctx context.Context, r *connect.Request[apiv1.RelayRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	if c.rivals == 0 {
+		return c.fakeAgent.Relay(ctx, r)
+	}
+	c.rivals--
+	return nil, refusal(api.CodePrecondition)
+}
+
+func TestSignedPutOutlastsItsRivals(t *testing.T) {
+	c := dial(t, &crowded{newFakeAgent(), 7}).WithKey(key, "")
+	if _, err := c.Put(t.Context(), "/a", nil); err != nil {
+		t.Error(err)
+	}
+}
