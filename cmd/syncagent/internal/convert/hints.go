@@ -53,8 +53,8 @@ var similarTexts = []struct {
 	{regexp.MustCompile(`ENC\[AES256_GCM,`), "it is encrypted by SOPS", decryptSOPS},
 	{regexp.MustCompile(`^\{[^{]*"action"(?s:.*)"node"`), "it is a response of etcd's old API, version 2", "extract its values: " +
 		`jq -c '.. | objects | select(has("key") and has("value")) | {op: "put", path: .key, value}' FILE | syncagent import - PREFIX`},
-	{regexp.MustCompile(`^\{`), "it is a JSON object, but neither a response of etcd nor an export", putWhole + "\nto write a value for each key: " +
-		`jq -c 'to_entries[] | {op: "put", path: .key, value: (.value | tostring)}' FILE | syncagent import - PREFIX`},
+	{regexp.MustCompile(`^\{`), "it is a JSON object, but neither a response of etcd nor an export",
+		putWhole + "\nto write a value for each name, add --format yaml, which reads JSON too"},
 	{regexp.MustCompile(`(?m)^\s*(template|exec)\s*\{\s*$(?s:.*)^\s*(source|contents|destination|command)\s*=`), "it configures consul-template",
 		"to use its templates with syncagent: syncagent render --from-config FILE\n" + putWhole},
 	{regexp.MustCompile(`(?m)^\[template\]\s*$(?s:.*)^\s*(src|dest)\s*=`), "it is a template resource of confd",
