@@ -80,5 +80,7 @@ func TestComingFrom(t *testing.T) {
 		},
 		example{begins: "*/5", except: "it is what the next one replaces"},
 		example{begins: "syncagent mirror /site", on: "web1", then: "web1: syncagent services | grep /srv/site"},
+		example{begins: "api:", except: "TestSetupOfReplds in test/e2e has these settings"},
+		example{begins: "export SYNCAGENT_SERVER", except: "TestSetupOfReplds in test/e2e runs these commands"},
 	)
 }
