@@ -115,10 +115,18 @@ func TestConfirmationForAllHostsDuringAProbe(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
+		first := w.hosts[0]
+		first.sawSince("ran")
 		w.write(map[string]string{"site": "bad"})
 		w.awaitTrial()
-		w.hosts[0].wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: true}, "granted ON_TRIAL=1")
+		first.wantGrant(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: true}, "granted ON_TRIAL=1")
 		time.Sleep(simSettle)
+		if loaded := first.sawSince("ran"); len(loaded) != 1 {
+			w.t.Errorf("the change was taken back and loaded again: %q", loaded)
+		}
+		if status, _ := first.running().Status(); !status[0].GetProbeFails() {
+			w.t.Errorf("nothing says that the probe fails: %s", first)
+		}
 		w.wantCurrent(w.started()...)
 	}, hostKind{probe: true}, hostKind{probe: true, swap: true, service: true}, hostKind{probe: true, template: true, service: true})
 }

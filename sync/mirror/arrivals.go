@@ -3,6 +3,7 @@ package mirror
 import (
 	"sync/atomic"
 
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -35,6 +36,12 @@ func (in *arrivals) take() map[string]Change {
 // onlyExpiring reports whether changes have come, and all of them are about values with a TTL.
 func (in *arrivals) onlyExpiring() bool {
 	return in.box != nil && in.box.Has(func(string, Change) bool { return true }) && !in.hasLasting()
+}
+
+// noneFor reports whether the source is watched, and no change of these paths has come.
+func (in *arrivals) noneFor(paths []string) bool {
+	files := layout.NewSet(paths...)
+	return in.box != nil && !in.box.Has(func(path string, _ Change) bool { return files[in.o.relative(path)] })
 }
 
 // changing notes that files move although no change was taken.

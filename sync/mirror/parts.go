@@ -97,6 +97,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
 		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer, pruner: prunes,
+		arrivals: s.arrivals, lookout: s.lookout,
 		prober: &prober{
 			site: at, ledger: s.ledger, commands: s.commands, backlog: s.backlog, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields,
 		},

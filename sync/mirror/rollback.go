@@ -31,6 +31,8 @@ type rollback struct {
 	loader      *loader
 	prober      *prober
 	restorer    *restorer
+	arrivals    *arrivals
+	lookout     *lookout
 	pruner      *pruner
 	beforeProbe func() // is called before the probe judges a change
 
@@ -126,13 +128,16 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case r.Err == nil:
+			rb.ledger.passed(progress.TestProbe)
+		case rb.arrivals.noneFor(paths) && rb.stepper.ForceIfAccepted(ctx): // the service must not load the old files in between
+			rb.lookout.forced(paths)
 		case errors.Is(r.Err, check.ErrOvertaken):
 			return rb.yield(trial)
-		case r.Err != nil:
+		default:
 			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
 			return rb.reject(ctx, trial, r, true)
 		}
-		rb.ledger.passed(progress.TestProbe)
 	}
 	if err := rb.loader.pay(journal.Record{Decided: true}); err != nil {
 		return err
