@@ -75,7 +75,9 @@ func (p *Policy) WithHosts(network record.NetworkID, seen []record.Sighting, o O
 		return p
 	}
 	f := *p.file
-	f.Identities, f.Groups, f.Retired = slices.Clip(f.Identities), slices.Clip(f.Groups), slices.Clip(f.Retired)
+	f.Identities = slices.Grow(slices.Clip(f.Identities), len(guests))
+	f.Groups = slices.Grow(slices.Clip(f.Groups), len(guests))
+	f.Retired = slices.Clip(f.Retired)
 	for _, g := range guests {
 		f.Identities = append(f.Identities, g.Identity)
 		for _, i := range g.By {
@@ -227,6 +229,7 @@ func (f *File) guests(seen []record.Sighting, revoked map[record.PublicKey]bool,
 		}
 		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Name, b.Name), record.CompareKeys(a.By, b.By))
 	})
+	guests = make([]Guest, 0, len(seen)/2) // a host has an admission and a heartbeat
 	for len(seen) > 0 {
 		key, n := seen[0].Host, 1
 		for n < len(seen) && seen[n].Host == key {

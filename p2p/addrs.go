@@ -234,6 +234,7 @@ func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
 	if err != nil {
 		return err
 	}
+	defer ax.wakeDialer() // once for all: it then goes through the whole book
 	for _, signed := range records {
 		if err := ax.noteRecord(from, signed); err != nil {
 			return err
@@ -245,8 +246,12 @@ func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
 // noteOwnRecord takes the record in a member's hello. If we hold a later one, the member gets that back. Records are dated by the
 // clock, so a host that lost its book, and whose clock is behind or was ahead, would otherwise keep its old addresses everywhere.
 func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
+	last, _ := ax.book.Get(s.id)
 	if ax.noteRecord(s.id, signed) != nil {
 		return // without a valid one, it is reached as it was
+	}
+	if !bytes.Equal(last.Signed, signed) {
+		ax.wakeDialer()
 	}
 	for _, c := range ax.net.ConnsToPeer(s.id) {
 		ax.book.NoteConnection(s.id, c.RemoteMultiaddr())
@@ -273,7 +278,6 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 		ax.forwardRecord(signed, from)
 	default:
 		ax.unsaved.Notify()
-		ax.wakeDialer()
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
 }
 
 // introduce pushes the admission of a new host to all members, before it dials them and they refuse it. Gossip cannot do that: it passes
-// on only blocks of members.
+// on only blocks of members. It cannot wait even in a rush, because the new host asks these members at once which files they run.
 func (h *handshaker) introduce(block []byte) {
 	for _, payload := range pushFrames(record.Parcel{Block: block}, false) {
 		for _, s := range h.sessions.sorted() {

@@ -185,8 +185,10 @@ func (n *Node) followPolicy(ctx context.Context) {
 	for n.rolesChanged.Wait(ctx) {
 		n.reconcile(ctx)
 		n.rush.noteMembers()
-		n.dialer.Wake()
 		texts := n.policies.texts()
+		if texts != announced || !n.rush.lasts() { // in a rush, new members are not dialled
+			n.dialer.Wake()
+		}
 		if texts == announced { // an invited host has come or gone
 			continue
 		}

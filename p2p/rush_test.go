@@ -40,6 +40,22 @@ func TestRushTakesManyNewHosts(t *testing.T) {
 	}
 }
 
+// A new host learns of all members at once, and of further ones perhaps only by its next sync.
+func TestNewHostStaysInALargeRushUntilItsNextSync(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 250)
+		r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
+		for _, key := range keys[:rushHosts] {
+			must(r.book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), nil, nil))
+		}
+		r.noteMembers()
+		time.Sleep(r.rest() + maxQuietWait)
+		if !r.lasts() {
+			t.Error("it has left the rush, and would dial all bootstrap hosts")
+		}
+	})
+}
+
 func TestLongRushOutlastsAStall(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		keys, policy := testMembers(t, 150)
@@ -53,11 +69,11 @@ func TestLongRushOutlastsAStall(t *testing.T) {
 			r.noteMembers()
 			time.Sleep(time.Second / 2)
 		}
-		time.Sleep(rushLullMost)
+		time.Sleep(r.rest())
 		if !r.lasts() {
 			t.Error("a short stall has ended it")
 		}
-		time.Sleep(rushLongest / rushLullPart)
+		time.Sleep(rushLullMost - r.rest())
 		if r.lasts() {
 			t.Error("it does not end")
 		}

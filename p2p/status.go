@@ -105,8 +105,9 @@ func (n *Node) ConnectedPeers() []PeerStatus {
 		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest
 		if !p.Equal {
-			if len(s.vector) > 0 {
+			if s.mayBeAhead {
 				p.Lag = vector().lag(s.vector)
+				s.mayBeAhead = p.Lag > 0
 			}
 			p.Equal = p.Lag == 0 && s.hello != nil && s.hello.Format < 2 // its digest says nothing
 		}

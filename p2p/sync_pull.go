@@ -289,6 +289,7 @@ func (sy *syncer) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *
 			vector = append(vector, part...)
 			s.mu.Lock()
 			s.vector = vector
+			s.mayBeAhead = true
 			s.mu.Unlock()
 		case codec.FrameParcels:
 			parcels, err := sy.seen.readParcels(payload)

@@ -139,7 +139,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.list(p)
 		case <-tick.C:
 			d.list(p)
-		case <-time.After(min(next, pause.ToBeat(lookEvery))):
+		case <-time.After(next):
 		}
 		if d.o.Gate.Paused() {
 			next = lookEvery
@@ -156,7 +156,13 @@ func (d *Dialer) Run(ctx context.Context) {
 		p.load = d.pace.load(time.Now())
 		p.others = d.o.Members() - 1
 		var due []attempt
-		due, next = p.begin(bootstrap, d.connected(), time.Now())
+		connected := d.connected()
+		due, next = p.begin(bootstrap, connected, time.Now())
+		if next == lookEvery && p.isCalm(len(connected)) {
+			next = listEvery
+		} else {
+			next = min(next, pause.ToBeat(lookEvery))
+		}
 		for _, a := range due {
 			running.Go(func() {
 				select {
@@ -173,7 +179,7 @@ func (d *Dialer) list(p *plan) {
 	d.mu.Lock()
 	needed := maps.Clone(d.needed)
 	d.mu.Unlock()
-	var members []member
+	members := make([]member, 0, d.o.Book.Len())
 	own, _ := d.o.Book.Get(d.o.Host.ID())
 	for id, r := range d.o.Book.All() {
 		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {

@@ -88,10 +88,10 @@ func (p *plan) usesLanes(connected int) bool {
 // laneGap returns the gap for lanes.admit.
 func (p *plan) laneGap(connected int) time.Duration {
 	switch {
-	case p.wasBusy && p.isPartial() && connected >= connsWhenBusy:
-		return busyGap
 	case p.rush:
 		return p.gapInRush(connected)
+	case p.wasBusy && p.isPartial() && connected >= connsWhenBusy:
+		return busyGap
 	}
 	return p.gap
 }

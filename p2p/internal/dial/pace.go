@@ -9,7 +9,7 @@ import (
 // that new connections need beyond their round trips, and a large network has more than pacedAbove members.
 //
 //	signal           is set                               effect
-//	rush             while members are being added, and   a connected host begins an attempt every rushGap or busyGap, and
+//	rush             while members are being added, and   a connected host begins an attempt every gapInRush, and
 //	(p2p/rush.go)    8 have new addresses                 leaves further bootstrap hosts alone; hints, records, roll call
 //	                                                      and spokes wait, but see rollCall.askSome
 //	busy             while took >= busyFrom               in a large network, a connected host leaves untried bootstrap hosts
@@ -100,11 +100,31 @@ func (p *plan) isPaced(connected int) bool {
 	return p.rush || loaded && p.size() > pacedAbove
 }
 
+// gapInRush returns the time between two attempts in a rush. In a partial network it grows with the members, so that all hosts together
+// make no more handshakes than in a smaller one.
 func (p *plan) gapInRush(connected int) time.Duration {
-	if p.isPartial() && connected >= connsForGossip {
-		return busyGap
+	if !p.isPartial() {
+		return rushGap
 	}
-	return rushGap
+	gap := rushGap
+	if connected >= connsForGossip {
+		gap = busyGap
+	}
+	return gap * time.Duration(p.size()) / time.Duration(p.connections)
+}
+
+// isCalm reports whether the next attempt is far off, and none is under way or has failed. Each look goes through the members, so a calm
+// host looks less often.
+func (p *plan) isCalm(connected int) bool {
+	if connected == 0 || !p.isPartial() || p.laneGap(connected) < rushGap {
+		return false
+	}
+	for _, st := range p.states {
+		if !st.began.IsZero() || st.fails > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.
@@ -115,6 +135,9 @@ func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
 	}
 	if p.rush && connected > 0 {
 		gap = p.gapInRush(connected)
+		if p.isPartial() && p.lastPaced.IsZero() { // the others have not heard of this host yet, and would refuse it
+			p.lastPaced = now
+		}
 	}
 	for _, st := range p.states {
 		if !st.began.IsZero() && !st.stalled(now) && !st.seemsOff(now) {

@@ -33,12 +33,41 @@ func TestAttemptsStayPacedAfterARush(t *testing.T) {
 }
 
 func TestLargeRushLeavesRoomForFewAttempts(t *testing.T) {
+	for _, times := range []int{2, 4} {
+		w := newWorld(times * connections)
+		w.revive(w.members)
+		w.plan.rush = true
+		w.run(time.Duration(times) * (connsForGossip*rushGap + 2*busyGap))
+		if n := len(w.connected); n <= connsForGossip || n > connsForGossip+2 {
+			t.Errorf("%d connections among %d members", n, len(w.members))
+		}
+	}
+}
+
+func TestNewHostOfALargeRushWaitsUntilItIsKnown(t *testing.T) {
 	w := newWorld(100)
-	w.revive(w.members)
 	w.plan.rush = true
-	w.run(connsForGossip*rushGap + 2*busyGap)
-	if n := len(w.connected); n <= connsForGossip || n > connsForGossip+2 {
-		t.Errorf("%d connections", n)
+	w.connected["bootstrap host"] = true
+	w.run(rushGap)
+	if w.attempts > 0 {
+		t.Errorf("%d attempts, which the members would refuse", w.attempts)
+	}
+}
+
+func TestG11_HostIsCalmOnlyWhileNobodyFails(t *testing.T) {
+	w := newWorld(100)
+	w.plan.rush = true
+	w.connected["bootstrap host"] = true
+	w.run(time.Second)
+	if !w.plan.isCalm(1) || w.plan.isCalm(0) {
+		t.Error("want it calm with a connection, and only then")
+	}
+	w.run(w.plan.gapInRush(1))
+	for range 3 { // during the attempt, and after it
+		if w.plan.isCalm(1) {
+			t.Error("calm although a member does not answer")
+		}
+		w.run(silentFor / 2)
 	}
 }
 
@@ -52,7 +81,7 @@ func TestOldestMemberIsNotDialledFirst(t *testing.T) {
 	w.members = all[50:51]
 	w.run(time.Second)
 	w.members = all
-	w.run(rushGap)
+	w.run(w.plan.gapInRush(1))
 	if !w.connected[all[0].id] {
 		t.Errorf("want the member of the best rank, got %v", w.connected)
 	}
