@@ -1,4 +1,4 @@
-# The quick checks. .ci/run has all of them; see CONTRIBUTING.md.
+# The tests and the linter. .ci/run has all checks; see CONTRIBUTING.md.
 name: test
 
 on:
@@ -12,7 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -24,5 +24,5 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, without which the tests of checks are skipped
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make test
+      - run: make test-all
       - run: make lint

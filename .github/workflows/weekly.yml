@@ -21,7 +21,7 @@ jobs:
           - name: all tests
             run: make test-all
           - name: guards
-            run: go test ./test -timeout 3h -run TestGuards -v -guards
+            run: sudo env "PATH=$PATH" go test ./test -timeout 3h -run TestGuards -v -guards # some guards have only tests that need root
           - name: Debian 11
             run: |
               sudo apt-get update
