@@ -110,6 +110,9 @@ bootstrap: ["db1:99999"]
 func TestConfigSyntax(t *testing.T) {
 	for name, test := range map[string]struct{ text, want string }{
 		"unknown":   {"api:\n  http: 127.0.0.1:1\nmirrors:\n  - prefix: /a\n    dir: /b\n    onwer: x\n", `[6:5] unknown field "onwer" (did you mean "owner"?)`},
+		"acl":       {"acl:\n  - web1 /certs write\n", "add them to that file, and run `syncagent acl apply policy.txt`"},
+		"acl group": {"name: a\nacl:\n- @web /certs read\n", `[2:1] unknown field "acl": lines such as`},
+		"acl below": {"api:\n  acl: x\n", `[2:3] unknown field "acl": lines such as`},
 		"far off":   {"zzzzzzz: 1\n", `[1:1] unknown field "zzzzzzz"`},
 		"broken":    {"name: [a\n", `[1:7]`},
 		"tabs":      {"api:\n\thttp: x\n", `[`},

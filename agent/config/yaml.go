@@ -28,6 +28,9 @@ func (r *reader) document(text []byte) (body ast.Node) {
 	r.spaces = oddspace.Find(text)
 	file, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
 	if y, ok := errors.AsType[yaml.Error](err); ok {
+		if key := policyKeyAbove(y.GetToken()); key != nil { // a line that begins with @GROUP is not YAML
+			r.faultAt(key, Fault{Message: fmt.Sprintf("unknown field %q: %s", key.Value, wherePolicyGoes)})
+		}
 		r.faultAt(y.GetToken(), Fault{Message: y.GetMessage() + r.spaces.Near(lineOf(y.GetToken()))})
 		return nil
 	}
@@ -132,6 +135,23 @@ var (
 	belowAPI      = []string{"socket", "socket_mode", "socket_group", "http", "tls"}
 )
 
+const wherePolicyGoes = "lines such as `web1 /certs write` belong in the policy, which is not a setting; remove them here, start the agent, " +
+	"run `syncagent acl show > policy.txt`, add them to that file, and run `syncagent acl apply policy.txt`"
+
+// policyKeyAbove returns the key at the top of the file below which a token stands, if that key is meant for the policy; otherwise nil.
+func policyKeyAbove(t *token.Token) *token.Token {
+	for ; t != nil; t = t.Prev {
+		isTopKey := t.Position != nil && t.Position.Column == 1 && t.NextType() == token.MappingValueType
+		if isTopKey && slices.Contains(likePolicy, t.Value) {
+			return t
+		}
+		if isTopKey {
+			break
+		}
+	}
+	return nil
+}
+
 // unknown reports a key that v does not have, with what to write instead.
 func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 	var names []string
@@ -142,6 +162,9 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 	if of, ok := v.Addr().Interface().(*TemplateConfig); ok {
 		instead = of.instead(name)
 	}
+	if name == "acl" { // at any depth
+		instead = wherePolicyGoes
+	}
 	near := usertext.Nearest(name, names)
 	if slices.Contains(names, "bootstrap") {
 		switch inAPI := strings.TrimPrefix(name, "api."); {
@@ -150,7 +173,7 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 		case slices.Contains(likeListen, name):
 			near = "listen"
 		case slices.Contains(likePolicy, name):
-			instead = "the policy is not a setting; once the agent runs, edit the output of `syncagent acl show`, and run `syncagent acl apply FILE`"
+			instead = wherePolicyGoes
 		case slices.Contains(belowAPI, inAPI):
 			instead = "write it as `api: {" + inAPI + ": ...}`"
 		}

@@ -22,7 +22,7 @@ func NoteNoValue(env *cli.Env, prefix, destination string) {
 	case errors.Is(err, fs.ErrNotExist):
 		env.Note("%s does not exist until a value comes", destination)
 	case err == nil && info.IsDir() && !hasOtherFiles(destination):
-		env.Note("%s is a directory for now; if you meant a single file, put a value at %s", destination, prefix)
+		env.Note("%s is a directory, ready for the values below %s; a value at that path itself would make it a single file", destination, prefix)
 	}
 }
 
