@@ -14,7 +14,7 @@ TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
 
-# The release and the commit in one word, such as 0.4.0+2c06cbec. A source without git has only the release.
+# The release and the commit in one word, such as 0.5.0+2c06cbec. A source without git has only the release.
 release := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncagent/internal/cli/version.go)
 version := $(release)$(addprefix +,$(shell git describe --always --dirty --exclude='*' 2>/dev/null))
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
