@@ -66,7 +66,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.hasDigest && s.serial == want && !s.lastSync.IsZero()
+			return s.hasDigest && s.serial == want && !s.lastSync.IsZero() && !s.syncing // its end has a serial, too
 		}
 	}
 	eventually(t, func() bool {
@@ -90,6 +90,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 	digests := came[codec.FrameDigest] // on a slow machine more: a has rounds of its own
 	delete(came, codec.FrameDigest)
 	delete(came, codec.FrameShown)
+	delete(came, codec.FrameFew)
 	if len(came) > 0 || digests < rounds || bytes > digests*200 {
 		t.Errorf("%d bytes in %d rounds, other frames %v", bytes, digests, came)
 	}

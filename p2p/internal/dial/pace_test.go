@@ -81,7 +81,7 @@ func TestOldestMemberIsNotDialledFirst(t *testing.T) {
 	w.members = all[50:51]
 	w.run(time.Second)
 	w.members = all
-	w.run(w.plan.gapInRush(1))
+	w.run(2 * rushGap)
 	if !w.connected[all[0].id] {
 		t.Errorf("want the member of the best rank, got %v", w.connected)
 	}
