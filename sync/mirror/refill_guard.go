@@ -132,8 +132,7 @@ func (g *refillGuard) advance(ctx context.Context, p plan.Plan) (more bool, err 
 		return g.stepper.AdvanceInTurn(ctx, p)
 	}
 	g.leftOut = plan.Paths(p.Changes())
-	g.stepper.LeaveOut(p, whyNoRefill)
-	return false, nil
+	return false, g.stepper.LeaveOut(p, whyNoRefill)
 }
 
 // endPass returns the paths that stay without their files.

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"syncagent/internal/progress"
 )
 
 func TestRefillForcesNoNewerValue(t *testing.T) {
@@ -69,6 +71,31 @@ func TestRefusedRefillOutlastsARestartUntilItIsConfirmed(t *testing.T) {
 	m.UndoEdits()
 	eventually(t, "the refill", func() bool { return m.Status().State == StateOK })
 	b.expectShown("a=loads b=1")
+}
+
+func TestRefusedRefillStopsOnlyWhatWasRefusedBefore(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.Check = shell(`[ ! -e "$SYNCAGENT_DIR.purged" ] || ! grep -rs loads "$SYNCAGENT_STAGED"`)
+	b.src.write(put("/p/a", "loads"), put("/p/b", "1"))
+	b.mustOnce()
+	must(t, os.WriteFile(b.dir+".purged", nil, 0o644))
+	b.src.write(put("/p/b", "2"))
+	m := b.run()
+	eventually(t, "the change is refused", func() bool { return m.Status().State == StateIncomplete })
+	must(t, os.Rename(b.dir, b.dir+".away"))
+	tells := func(want progress.Result) func() bool {
+		return func() bool {
+			p, _ := m.Progress("/p/b")
+			return p.Fault == whyNoRefill && p.Next.Result == want
+		}
+	}
+	eventually(t, "it stays refused", tells(progress.ResultRefused))
+	b.src.write(put("/p/b", "3"))
+	eventually(t, "other hosts may take the next one", tells(progress.ResultUnjudged))
+	b.src.write(put("/p/a", "repaired"))
+	eventually(t, "the repair", func() bool { return m.Status().State == StateOK })
+	b.expectShown("a=repaired b=3")
 }
 
 func TestRepairTakesThePlaceOfARefusedRefill(t *testing.T) {

@@ -52,8 +52,9 @@ func (s *Stepper) DesiredFiles() (writes []plan.Item) {
 // SkipRefill takes the place of BeginFill. Until the directory is filled, LeaveOut or AdvanceInTurn take that of Advance.
 func (s *Stepper) SkipRefill() { s.skipsRefill = true }
 
-// LeaveOut has all writes of a plan fail. No change waits or is refused, so the waves pass over this host.
-func (s *Stepper) LeaveOut(p plan.Plan, why string) {
+// LeaveOut has all writes of a plan fail. No change waits or is refused, so the waves pass over this host. A refusal from before
+// the loss ends when the source moves on, or it would count for every later change.
+func (s *Stepper) LeaveOut(p plan.Plan, why string) error {
 	for _, i := range p.Changes() {
 		s.o.Dir.Fail(i.Path, why)
 	}
@@ -61,6 +62,10 @@ func (s *Stepper) LeaveOut(p plan.Plan, why string) {
 	s.now = Standing{}
 	s.o.Gate.clear()
 	s.publishAside(nil, nil)
+	if _, stands := s.recordedRefusal(step{items: s.DesiredFiles()}); stands {
+		return nil
+	}
+	return s.clearRefusals()
 }
 
 // AdvanceInTurn takes all of the source as a change.
