@@ -225,7 +225,7 @@ func heldBecause(m *apiv1.Mirror) string {
 	case cause.NoRoom:
 		return "its change waits for a large file, and the disk has no room for that"
 	case cause.Edited:
-		return "a local edit stays, because the check fails if it is undone"
+		return "a local edit or removal stays, because the check fails if it is undone"
 	case cause.Stopped:
 		return "another host has stopped the change"
 	}

@@ -300,8 +300,8 @@ var (
 				"go: syncagent mirror confirm NAME",
 			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
 				"without that file: syncagent mirror confirm NAME",
-			cause.Edited: "if the edit is right, as after the purge of a package: put or delete the value; syncagent status there " +
-				"shows what the check printed. To undo the edit all the same: syncagent mirror confirm NAME",
+			cause.Edited: "if the edit or removal is right, as after the purge of a package: put or delete the value; syncagent status there " +
+				"shows what the check printed. To bring the stored files back all the same: syncagent mirror confirm NAME",
 			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
 				"there says why; if a check refused it, run the check there by hand, since a local file may be the cause; " +
 				"only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",

@@ -42,7 +42,8 @@ A change also waits while the disk has no room for one of the mirror's large fil
 it go on without that file, on this host only. Check and waves still apply.
 
 A local edit stays if the check fails with the stored version and passes with the edit.
-Confirm undoes the edit, on this host only.
+An emptied directory stays empty by the same rule. Confirm brings the stored files back, on
+this host only.
 
 A template keeps renewed values in its lists after their expiry while this host is cut off.
 Confirm drops them, on this host only.
@@ -126,7 +127,7 @@ var grants = map[apiv1.MirrorHold_Kind]string{
 	apiv1.MirrorHold_KIND_REFUSED:  "force a change that was refused, without check or rollback",
 	apiv1.MirrorHold_KIND_STOPPED:  "force a change that another host has stopped, without check or rollback",
 	apiv1.MirrorHold_KIND_ON_TRIAL: "force a change that is on trial, without check or rollback",
-	apiv1.MirrorHold_KIND_EDITS:    "undo local edits that the check needs",
+	apiv1.MirrorHold_KIND_EDITS:    "bring back edited or removed files, although the check fails with them",
 	apiv1.MirrorHold_KIND_NO_ROOM:  "let files go on without a large file that has no room",
 	apiv1.MirrorHold_KIND_EXPIRED:  "drop expired values",
 	apiv1.MirrorHold_KIND_TEMPLATE: "render a template that is empty or lacks values",
