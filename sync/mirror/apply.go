@@ -150,7 +150,7 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err := a.completeGeneration(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	err = a.checker.checkStaged(ctx, p, files)
+	err = a.vet(ctx, p, files)
 	if errors.Is(err, errBadName) {
 		rest, _ := a.placer.withoutFailedWrites(p)
 		return a.applyAllOrNothing(ctx, rest)
@@ -170,6 +170,14 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 		return a.applyAllOrNothing(ctx, rest)
 	}
 	return a.goLive(ctx, p, files)
+}
+
+// vet has the check judge staged files, and then the file system their names.
+func (a *applier) vet(ctx context.Context, p plan.Plan, files []staged) error {
+	if err := a.checker.checkStaged(ctx, p, files); err != nil || a.stepper.Refused() {
+		return err
+	}
+	return nameStaged(a.site, files, hasDoubtfulName)
 }
 
 // dryRun implements the type of that name. It reports no errors, because the step itself meets them again.

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -72,6 +74,30 @@ func TestCheckMayHandTheVariableToADaemon(t *testing.T) {
 	}
 }
 
+func TestDaemonThatPassesWithoutFilesSeesTheChange(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "true")
+	var mount unix.Statfs_t
+	must(t, unix.Statfs(b.dir, &mount))
+	if mount.Flags&unix.ST_NOATIME != 0 {
+		t.Skip("the file system keeps no access times")
+	}
+	for _, text := range []string{"bad", "good"} {
+		b.src.write(put("/p/a", text))
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			r := runCommand(ctx, c, stdin, env)
+			if stateOf(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")) == "a=bad" {
+				return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
+			}
+			return r
+		}
+		if err := m.Once(t.Context()); (err != nil) != (text == "bad") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
 func TestWhatACheckBuildsBelowTheVariableDoesNotGoLive(t *testing.T) {
 	t.Parallel()
 	b := checkedBench(t, "cp a "+stagedUnnamed+"/a.db")
@@ -82,14 +108,28 @@ func TestWhatACheckBuildsBelowTheVariableDoesNotGoLive(t *testing.T) {
 
 func TestNameThatCannotBeStagedHoldsOnlyItsWrite(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.opt.Check = shell(`test -d "$SYNCAGENT_STAGED"`)
-	b.src.write(put("/p/a:", "1"), put("/p/b", "2"))
-	b.src.write(put("/p/c", "3"))
-	m := b.mirror()
-	m.disk = refuseTo("rename", b.path(layout.NextDir+"/a:"), syscall.EINVAL)
-	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
-		t.Error(err)
+	for name, guard := range map[string]func(*Options){
+		"a check":      func(o *Options) { o.Check = shell("true") },
+		"the variable": func(o *Options) { o.Check = shell(`test -d "$SYNCAGENT_STAGED"`) },
+		"a trial":      func(o *Options) { o.Trial = shell("true") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			guard(&b.opt)
+			b.src.write(put("/p/a:", "1"), put("/p/b", "2"))
+			b.src.write(put("/p/c d", "3"))
+			m := b.mirror()
+			m.disk = refusingDisk{refuses: func(op, path string) error {
+				if op == "rename" && strings.HasSuffix(path, ":") {
+					return syscall.EINVAL
+				}
+				return nil
+			}}
+			if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+				t.Error(err)
+			}
+			b.expect(map[string]string{"c d": "3"})
+		})
 	}
-	b.expect(map[string]string{"c": "3"})
 }

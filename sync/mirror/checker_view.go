@@ -1,9 +1,7 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 
@@ -21,9 +19,6 @@ type proposal struct {
 
 	goneDirs, emptyDirs []string // emptied directories that go, and that stay
 }
-
-// errBadName says that the file system refuses the name of a staged file. Its path has failed.
-var errBadName = errors.New("a staged file cannot get its name")
 
 // runOn runs the check on a proposal. The staged files get their real names on disk only if the check cannot do without.
 // Blind is that of check.Job.Staged.
@@ -51,15 +46,8 @@ func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r 
 
 // nameAll gives the staging directory the whole state of a proposal, under the real names.
 func (c *checker) nameAll(next proposal) error {
-	for n, f := range next.files {
-		if f.temp == "" {
-			continue
-		}
-		named := layout.NextDir + "/" + f.item.Path
-		if err := c.dir.top.Move(f.temp, named); err != nil {
-			return cmp.Or(c.todo.fail(f.item.Path, err), errBadName)
-		}
-		next.files[n].temp = named
+	if err := nameStaged(c.site, next.files, func(plan.Item) bool { return true }); err != nil {
+		return err
 	}
 	for _, d := range next.emptyDirs {
 		if err := c.dir.top.MakeStagingDirs(d, c.dir.files(), false); err != nil {

@@ -73,7 +73,8 @@ func (j *Job) On(ctx context.Context, files string) trigger.Result {
 }
 
 // Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. It returns false if the
-// check needs Staged instead. One that fails with the present files too may do so: a Makefile can hand $SYNCAGENT_STAGED to a daemon.
+// check needs Staged instead, as a Makefile does that hands $SYNCAGENT_STAGED to a daemon. The daemon may leave no trace, so a check that
+// fails with the present files too counts as such.
 func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result, judged bool) {
 	texts := j.Command.Texts(maxScript)
 	if slices.ContainsFunc(texts, namesStaged) || needsSudo(texts) {
@@ -138,7 +139,10 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 // errSudo: a user namespace maps no user to root.
 var errSudo = errors.New("it uses sudo, which does not work in a user namespace")
 
-// inSandbox runs a check that sees the change in place. An error means that the check did not run.
+// errOutside voids even a pass: a daemon may find no fault in files that it cannot find.
+var errOutside = errors.New("a process outside the view needs the staged files")
+
+// inSandbox runs a check that sees the change in place. An error means that the check has not judged it.
 func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (r trigger.Result, err error) {
 	stdin, err := view.Encode(j.input())
 	if err != nil {
@@ -151,6 +155,9 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
 		return r, errors.New("no mount namespace: " + notStarted.Err.Error())
+	}
+	if view.WasSoughtOutside() {
+		return r, errOutside
 	}
 	return r, sandbox.Failure(r.Exit, r.Output)
 }

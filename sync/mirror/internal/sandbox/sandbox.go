@@ -61,6 +61,13 @@ func (v *Spec) NeedsOverlay() bool {
 	return v.renames(dir)
 }
 
+// WasSoughtOutside reports whether a process outside the view has looked for the files of Temps at StagedOutside. The access time of
+// that link tells, unless the file system keeps none.
+func (v *Spec) WasSoughtOutside() bool {
+	var link unix.Stat_t
+	return v.Temps != nil && unix.Lstat(v.StagedOutside(), &link) == nil && link.Atim != link.Mtim
+}
+
 // Clean removes Spec.Outside after the check.
 func (v *Spec) Clean() {
 	_ = os.RemoveAll(v.Outside) // it holds one link, which the next check replaces
@@ -229,6 +236,7 @@ func (v *Spec) makeOutside(linkTo string) {
 	must(os.RemoveAll(v.Outside))
 	must(os.Mkdir(v.Outside, 0o700))
 	must(os.Symlink(linkTo, v.StagedOutside()))
+	_ = unix.Lutimes(v.StagedOutside(), make([]unix.Timeval, 2)) // or WasSoughtOutside would miss an access within the same tick
 	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
 	must(os.Mkdir(v.StagedOutside(), 0o700))
 }
