@@ -74,14 +74,36 @@ func TestCheckMayHandTheVariableToADaemon(t *testing.T) {
 	}
 }
 
-func TestDaemonThatPassesWithoutFilesSeesTheChange(t *testing.T) {
-	t.Parallel()
-	b := checkedBench(t, "true")
+func needAccessTimes(t *testing.T, dir string) {
+	t.Helper()
 	var mount unix.Statfs_t
-	must(t, unix.Statfs(b.dir, &mount))
+	must(t, unix.Statfs(dir, &mount))
 	if mount.Flags&unix.ST_NOATIME != 0 {
 		t.Skip("the file system keeps no access times")
 	}
+}
+
+func TestCheckOfItsInputRefusesANewFileInPrivate(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "cut -c4- | xargs -r grep -q good")
+	needAccessTimes(t, b.state)
+	b.src.write(put("/p/new", "bad"))
+	m := b.mirror()
+	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+		if found := stateOf(b.path(layout.NextDir)); found != "" {
+			t.Errorf("others find %s", found)
+		}
+		return runCommand(ctx, c, stdin, env)
+	}
+	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+		t.Error(err)
+	}
+}
+
+func TestDaemonThatPassesWithoutFilesSeesTheChange(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "true")
+	needAccessTimes(t, b.state)
 	for _, text := range []string{"bad", "good"} {
 		b.src.write(put("/p/a", text))
 		m := b.mirror()

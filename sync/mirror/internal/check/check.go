@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
@@ -89,9 +90,24 @@ func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result,
 	case len(view.Put)+len(view.Gone) == 0:
 		return r, false
 	}
-	view.Put, view.Gone = nil, nil
-	present, err := j.inView(ctx, view)
+	present, err := j.onPresentFiles(ctx, view)
 	return r, ctx.Err() != nil || (err == nil && present.Err == nil)
+}
+
+// onPresentFiles runs a check in a view without the change. Its input lacks the new files, which it would fail to open. They stay
+// there if only that failure can reveal a daemon.
+func (j *Job) onPresentFiles(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
+	present := *j
+	if view.KeepsAccessTimes() {
+		isNew := map[string]bool{}
+		for _, path := range view.Put {
+			_, err := os.Lstat(view.Dir + "/" + path)
+			isNew[record.Join(j.Prefix, path)] = err != nil
+		}
+		present.Paths = slices.DeleteFunc(slices.Clone(j.Paths), func(path string) bool { return isNew[path] })
+	}
+	view.Put, view.Gone = nil, nil
+	return present.inView(ctx, view)
 }
 
 // inView is inSandbox for a check that does not name the staged files.

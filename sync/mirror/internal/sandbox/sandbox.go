@@ -68,6 +68,12 @@ func (v *Spec) WasSoughtOutside() bool {
 	return v.Temps != nil && unix.Lstat(v.StagedOutside(), &link) == nil && link.Atim != link.Mtim
 }
 
+// KeepsAccessTimes reports whether WasSoughtOutside can tell.
+func (v *Spec) KeepsAccessTimes() bool {
+	var mount unix.Statfs_t
+	return unix.Statfs(layout.Parent(v.Outside), &mount) == nil && mount.Flags&unix.ST_NOATIME == 0
+}
+
 // Clean removes Spec.Outside after the check.
 func (v *Spec) Clean() {
 	_ = os.RemoveAll(v.Outside) // it holds one link, which the next check replaces
