@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"bytes"
 	"context"
 	"crypto"
 	"crypto/rand"
@@ -8,6 +9,8 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -32,8 +35,8 @@ func (a *tlsAgent) useRules(rules ...agent.LocalRuleConfig) {
 	}
 }
 
-// grafanaWith returns a Go client with a certificate for cn:grafana, which takes this agent for so many.
-func (a *tlsAgent) grafanaWith(key crypto.Signer, agents int) *client.Client {
+// grafanaWith returns a Go client with a certificate for cn:grafana. It tries the agents in first before this one.
+func (a *tlsAgent) grafanaWith(key crypto.Signer, first ...*testAgent) *client.Client {
 	a.t.Helper()
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -42,11 +45,16 @@ func (a *tlsAgent) grafanaWith(key crypto.Signer, agents int) *client.Client {
 	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.sign(a.ca, key, nil).Certificate[0]})
 	dir := a.t.TempDir()
-	target := client.Target{Address: a.url, Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: a.config.API.TLS.ClientCA}
+	target := client.Target{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: a.config.API.TLS.ClientCA}
 	if err := errors.Join(os.WriteFile(target.Key, text, 0o600), os.WriteFile(target.Cert, certificate, 0o600)); err != nil {
 		a.t.Fatal(err)
 	}
-	c, err := client.DialTargets(slices.Repeat([]client.Target{target}, agents)...)
+	var targets []client.Target
+	for _, one := range slices.Concat(first, []*testAgent{a.testAgent}) {
+		target.Address = "https://" + one.agent.Listeners().TLS().Addr().String()
+		targets = append(targets, target)
+	}
+	c, err := client.DialTargets(targets...)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -72,7 +80,7 @@ func TestNameWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	for kind, key := range map[string]crypto.Signer{"rsa": rsaKey, "ecdsa": otherKey(t), "ed25519": newKey(t)} {
-		c, path := a.grafanaWith(key, 1), "/certs/"+kind
+		c, path := a.grafanaWith(key), "/certs/"+kind
 		written := func(version string, err error) string {
 			t.Helper()
 			if err != nil {
@@ -101,8 +109,8 @@ func TestIdentityWithANameSignsForItself(t *testing.T) {
 	a, ctx := newTLSAgent(t), t.Context()
 	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/ rw"}})
 	for path, c := range map[string]*client.Client{
-		"/certs/certified": a.grafanaWith(a.keys["writer"], 1),
-		"/certs/given":     a.grafanaWith(newKey(t), 1).WithKey(a.keys["writer"], ""),
+		"/certs/certified": a.grafanaWith(a.keys["writer"]),
+		"/certs/given":     a.grafanaWith(newKey(t)).WithKey(a.keys["writer"], ""),
 	} {
 		if _, err := c.Put(ctx, path, nil); err != nil || a.entry(path).GetAlias() != "writer" {
 			t.Errorf("%s: %v, by %s", path, err, a.entry(path).GetAlias())
@@ -147,7 +155,7 @@ func TestNameLosesItsEntry(t *testing.T) {
 func TestNameWithMoreRightsThanItsAgent(t *testing.T) {
 	a, ctx := newTLSAgent(t), t.Context()
 	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/drop/x read", "/hush write"}})
-	c := a.grafanaWith(otherKey(t), 2)
+	c := a.grafanaWith(otherKey(t), a.testAgent)
 	policy := []string{"identity web1 " + a.key.String(), "web1 peer", "web1 /certs rw", "web1 /drop write"}
 	a.testAgent.apply(a.network.Policy(2, nil, policy...))
 	if _, err := c.Put(ctx, "/hush/key", nil); !errors.Is(err, client.ErrDenied) {
@@ -156,5 +164,51 @@ func TestNameWithMoreRightsThanItsAgent(t *testing.T) {
 	_, err := c.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: "/"}))
 	if api.CodeOf(err) != api.CodeReadsLess {
 		t.Errorf("count: %v", err)
+	}
+}
+
+func TestUploadsOfANameGoToAFitAgent(t *testing.T) {
+	t.Parallel()
+	a, ctx := newTLSAgent(t), t.Context()
+	rule := agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/certs rw"}}
+	a.useRules(rule)
+	unfit := map[string]*testAgent{}
+	for _, name := range []string{"full", "reading", "writing", "blank"} {
+		other := newTestAgent(t, a.network)
+		other.config.API.TLS = a.config.API.TLS
+		other.config.LocalRules = []agent.LocalRuleConfig{rule}
+		if name != "blank" {
+			other.config.Bootstrap = a.addresses()
+		}
+		unfit[name] = other
+	}
+	var lines []string
+	rights := map[string]string{"full": "rw", "reading": "read", "writing": "write"}
+	for name, right := range rights {
+		lines = append(lines, fmt.Sprint("identity ", name, " ", unfit[name].key), name+" peer", name+" /certs "+right, name+" /public read")
+	}
+	a.testAgent.apply(a.nextPolicy(lines...))
+	for _, other := range unfit {
+		other.start()
+	}
+	for name := range rights {
+		unfit[name].awaitValue("/public/x")
+	}
+	unfit["full"].restartFull()
+	large := make([]byte, 300<<10)
+	for name, other := range unfit {
+		for kind, key := range map[string]crypto.Signer{"ecdsa": otherKey(t), "ed25519": newKey(t)} {
+			path := "/certs/" + name + "/" + kind
+			if _, err := a.grafanaWith(key, other).PutFrom(ctx, path+"/piped", io.MultiReader(bytes.NewReader(large))); err != nil {
+				t.Errorf("%s from a pipe: %v", path, err)
+			}
+			a.mustPut(path, "old")
+			if name == "writing" { // it would judge the condition by an older state
+				unevenAgents{a, other}.settle(t)
+			}
+			if _, err := a.grafanaWith(key, other).Put(ctx, path, large, client.IfVersion(a.entry(path).GetVersion())); err != nil {
+				t.Errorf("%s with a condition: %v", path, err)
+			}
+		}
 	}
 }

@@ -59,7 +59,7 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 		allowed, places = append(allowed, ops), append(places, i)
 		warnings = append(warnings, values.Warnings(ctx, ops))
 	}
-	for i, w := range s.service.Store.WriteEach(ctx, allowed) {
+	for i, w := range s.service.Store.WriteEach(kv.UntilStored(ctx), allowed) {
 		if w.Err == nil {
 			values.LogWrite(ctx, w.Version)
 		}

@@ -91,7 +91,7 @@ func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Vers
 	untilArrived(ctx, func() bool {
 		err = s.admit(ctx, ops)
 		if err == nil {
-			v, err = s.Store.Write(ctx, ops)
+			v, err = s.Store.Write(UntilStored(ctx), ops)
 		}
 		return notArrived(err) && !s.Files // a mirror has other files to see to, and tries again
 	})
@@ -112,7 +112,7 @@ func (s *Service) admit(ctx context.Context, ops []crdtstore.Op) error {
 	for i := range ops {
 		ops[i].Mirrored = s.Files
 	}
-	if err := s.checkMember(ctx); err != nil {
+	if err := cmp.Or(ctx.Err(), s.checkMember(ctx)); err != nil {
 		return err
 	}
 	return access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)

@@ -19,6 +19,15 @@ func (s *Service) signsFor(ctx context.Context) string {
 	return key.String()
 }
 
+// UntilStored returns the context in which the store makes a caller's write. The store may finish a write whose context has ended, so
+// a caller that hangs up would otherwise be missing in the log.
+func UntilStored(ctx context.Context) context.Context {
+	if _, byName := access.CallerOf(ctx).ByName(); byName {
+		return context.WithoutCancel(ctx)
+	}
+	return ctx
+}
+
 // LogWrite logs a stored write if its caller is known by name. The history has only the agent as its author.
 func (s *Service) LogWrite(ctx context.Context, v record.Version) {
 	c := access.CallerOf(ctx)
