@@ -31,6 +31,10 @@ const (
 // RenewalsHeader has the agent show a renewed value under the first version that it saw. Any value turns it on, and so does FilesHeader.
 const RenewalsHeader = "Syncagent-Renewals"
 
+// KeepAliveHeader has a Watch send a message without events every 15 seconds, for proxies that do not count pings. Any value turns it on.
+// Other callers may rely on an event in each message.
+const KeepAliveHeader = "Syncagent-Keep-Alive"
+
 // CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so
 // the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
 const CompleteHeader = "Syncagent-Complete"

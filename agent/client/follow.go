@@ -113,7 +113,9 @@ func (f *follower) stream(ctx context.Context) error {
 	if f.connected && f.known != nil && f.request.GetSince() == "" {
 		f.replay = map[string]*apiv1.Event{} // the first state broke off in the middle
 	}
-	s, err := f.client.KV.Watch(ctx, connect.NewRequest(f.request))
+	request := connect.NewRequest(f.request)
+	request.Header().Set(api.KeepAliveHeader, "true")
+	s, err := f.client.KV.Watch(ctx, request)
 	if err != nil {
 		return err
 	}

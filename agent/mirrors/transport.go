@@ -35,7 +35,9 @@ func (c overHTTP) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader)
 // Watch follows one stream: a mirror lists again after a lost connection. States have no numbers here, see mirror.Change.
 func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	reached(0) // the call below returns with the first event, which may never come
-	stream, err := c.KV.Watch(ctx, connect.NewRequest(r))
+	request := connect.NewRequest(r)
+	request.Header().Set(api.KeepAliveHeader, "true")
+	stream, err := c.KV.Watch(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -46,7 +48,9 @@ func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 				return err
 			}
 		}
-		reached(0)
+		if len(stream.Msg().GetEvents()) > 0 {
+			reached(0)
+		}
 	}
 	if stream.Err() == nil && ctx.Err() == nil {
 		return errors.New("the agent ended the watch")

@@ -23,7 +23,7 @@ const (
 	watchPrefix = "/v1/watch"
 	// A quiet watch gets a first sign of life soon, as an answer, and later ones that show that the connection works.
 	firstSignOfLife = 100 * time.Millisecond
-	signOfLife      = 15 * time.Second
+	signOfLife      = kv.SignOfLife
 )
 
 func isRawWatch(r *http.Request) bool {

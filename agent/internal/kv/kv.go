@@ -203,6 +203,9 @@ func (s *Service) Get(ctx context.Context, r *connect.Request[apiv1.GetRequest])
 
 // Watch streams the changes below prefixes.
 func (s *Service) Watch(ctx context.Context, r *connect.Request[apiv1.WatchRequest], stream *connect.ServerStream[apiv1.WatchResponse]) error {
+	if r.Header().Get(api.KeepAliveHeader) != "" {
+		return s.watchKeptAlive(ctx, r.Msg, stream.Send)
+	}
 	return s.WatchTo(ctx, r.Msg, stream.Send)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
@@ -73,7 +74,11 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 	if env.Agent().Agents() > 1 {
 		return env.Agent().Follow(ctx, r, show)
 	}
-	err := cli.Receive(ctx, env, env.Agent().KV.Watch, r, func(w *apiv1.WatchResponse) error {
+	keptAlive := func(ctx context.Context, r *connect.Request[apiv1.WatchRequest]) (*connect.ServerStreamForClient[apiv1.WatchResponse], error) {
+		r.Header().Set(api.KeepAliveHeader, "true")
+		return env.Agent().KV.Watch(ctx, r)
+	}
+	err := cli.Receive(ctx, env, keptAlive, r, func(w *apiv1.WatchResponse) error {
 		for _, e := range w.GetEvents() {
 			if err := show(e); err != nil {
 				return err

@@ -1,0 +1,42 @@
+package kv
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/pause"
+)
+
+// SignOfLife is how often an idle watch or connection sends something. Proxies usually end one after 30 to 60 seconds of silence.
+const SignOfLife = 15 * time.Second
+
+// watchKeptAlive is WatchTo for a caller that has sent api.KeepAliveHeader.
+func (s *Service) watchKeptAlive(ctx context.Context, r *apiv1.WatchRequest, out func(*apiv1.WatchResponse) error) error {
+	var answer sync.Mutex // guards its messages, and its header, which goes out with the first one
+	send := func(m *apiv1.WatchResponse) error {
+		answer.Lock()
+		defer answer.Unlock()
+		return out(m)
+	}
+	if c, chooses := ctx.Value(choiceKey{}).(choice); chooses {
+		ctx = WithWhole(ctx, c.whole, func() {
+			answer.Lock()
+			defer answer.Unlock()
+			c.refused()
+		})
+	}
+	var alive sync.WaitGroup
+	defer alive.Wait() // nothing is sent after the handler
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	alive.Go(func() {
+		for pause.For(ctx, SignOfLife) {
+			if send(&apiv1.WatchResponse{}) != nil {
+				cancel()
+			}
+		}
+	})
+	return s.WatchTo(ctx, r, send)
+}
