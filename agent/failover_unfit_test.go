@@ -183,6 +183,25 @@ func TestWatchLeavesAnAgentThatLosesARight(t *testing.T) {
 	await("/app/new")
 }
 
+func TestSignedPutGoesToAnAgentThatKnowsTheMode(t *testing.T) {
+	t.Parallel()
+	u, ctx := newUnevenAgents(t), t.Context()
+	u.wide.testAgent.apply(u.wide.nextPolicy(fmt.Sprint("identity narrow ", u.narrow.key), "narrow peer", "writer /app rw"))
+	if _, err := dialAll(t, u.wide.testAgent).Put(ctx, "/app/key", nil, client.Mode(0o600)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the policy arrives", func() bool { _, err := u.narrow.get("/app/public/motd"); return err != nil })
+	for _, size := range []int64{1, 300 << 10} {
+		_, err := dialAll(t, u.narrow, u.wide.testAgent).WithKey(u.wide.keys["writer"], "").Put(ctx, "/app/key", make([]byte, size))
+		if e := u.wide.entry("/app/key"); err != nil || e.GetSize() != size || e.GetMode() != 0o600 {
+			t.Errorf("%d bytes: %v, %v", size, e, err)
+		}
+	}
+	if _, err := dialAll(t, u.narrow, u.narrow).WithKey(u.wide.keys["writer"], "").Put(ctx, "/app/key", nil); err != nil {
+		t.Errorf("without a better agent: %v", err)
+	}
+}
+
 func TestWatchEndsOnceForLackOfSpace(t *testing.T) {
 	testslow.Mark(t)
 	t.Parallel()

@@ -44,6 +44,9 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 	if err := s.permitted(r.Msg.GetPermit(), r.Msg.GetPaths()...); err != nil {
 		return nil, err
 	}
+	if err := s.checkKnowsModes(ctx, r.Msg); err != nil {
+		return nil, err
+	}
 	modes, err := s.Store.ModesOf(r.Msg.GetPaths())
 	for _, mode := range modes {
 		answer.Modes = append(answer.Modes, uint32(mode))

@@ -6,8 +6,10 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
 )
 
 // choice is what a caller demands that can ask another agent.
@@ -67,6 +69,27 @@ func (s *Service) checkRelays(ctx context.Context) error {
 		return NoMember(api.CodeDenied)
 	}
 	return s.checkMember(ctx)
+}
+
+// checkKnowsModes sends a signing client on if it may read a path and this agent may not. Its put would drop the mode, and so could make
+// a private file public. A client that finds no better agent comes back with api.WholeValues.
+func (s *Service) checkKnowsModes(ctx context.Context, r *apiv1.ClockRequest) error {
+	c, _ := ctx.Value(choiceKey{}).(choice)
+	if c.whole != api.WholeRights {
+		return nil
+	}
+	author, err := record.ParsePublicKey(r.GetPermit().GetAuthor())
+	if err != nil {
+		return err
+	}
+	p := s.Store.Policy()
+	for _, path := range r.GetPaths() {
+		if p.MayReadPath(author, path) && !p.MayReadPath(s.Self, path) {
+			c.refused()
+			return api.Errorf(api.CodeReadsLess, "write %s: the agent may not read its mode", path).WithHint("%s", api.CodeReadsLess.Hint())
+		}
+	}
+	return nil
 }
 
 // checkStillWhole is checkWhole for a running watch, which would report all that this agent may no longer read as deleted.
