@@ -26,6 +26,7 @@ decide it.
 
 WHO is a name that the policy gives to a key, or a name in a client certificate such as
 cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.
+The answer leaves out what local_rules of an agent add for a name in a certificate.
 
 Without WHO, list all names that have the right, including invited hosts. For a prefix, these
 are the names that have it for the whole prefix.`,
@@ -88,6 +89,9 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	denied := api.Errorf(api.CodeDenied, "%s may not %s %s", who, word, path)
 	if out {
 		return denied.WithHint("this key is revoked, retired or removed, so no rule applies to it")
+	}
+	if acl.IsSubject(who) && want != acl.Read {
+		return denied.WithHint("%sthe policy can only let such a name read; local_rules of an agent can let it write, which acl can does not see", tooWeak)
 	}
 	return denied.WithHint("%sa rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", tooWeak, who, path, word)
 }

@@ -82,6 +82,6 @@ func suggestLocalRules(env *cli.Env, clients map[string][]acl.Rule) {
 			entries.WriteString("  # enough for put and batch; import needs rw")
 		}
 	}
-	env.Note("clients can keep their certificates, and then need no lines in the policy. Add this to syncagent.yaml on the hosts that they call,\n"+
+	env.Note("instead of keys and lines in the policy, clients can use their certificates. Add this to syncagent.yaml on the hosts that they call,\n"+
 		"and let those hosts read and write the paths:\nlocal_rules:%s", entries.String())
 }
