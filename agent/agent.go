@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -454,7 +455,14 @@ func (r *running) responder() fleet.Responder {
 }
 
 func (r *running) ownStore() staging.Store {
-	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts).WithRenewals(r.renewals).WithPeers(r.node.Connected)
+	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts).WithRenewals(r.renewals).
+		WithPeers(r.node.Connected).WithRejoining(func() bool { return rejoining(r.node.ConnectedPeers()) })
+}
+
+// rejoining reports whether members are connected, and this host has synced with none of them since they are.
+func rejoining(connected []p2p.PeerStatus) bool {
+	return slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.Member }) &&
+		!slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.Member && !p.LastSync.IsZero() })
 }
 
 func (r *running) disk() alarm.Disk {

@@ -54,7 +54,7 @@ var below = map[string][]string{
 	"agent/index":            {"agent/api", "crdtstore", "acl", "crdtstore/record"},
 	"agent/mirrors":          {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/kv", "agent/internal/renewal", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
 	"agent/rollout":          {"acl", "agent/api", "agent/client", "crdtstore/record", "sync/wave"},
-	"agent/staging":          {"agent/rollout", "agent/internal/kv", "agent/internal/renewal", "crdtstore", "crdtstore/record"},
+	"agent/staging":          {"acl", "agent/rollout", "agent/internal/kv", "agent/internal/renewal", "crdtstore", "crdtstore/record"},
 	"agent/internal/renewal": {"crdtstore", "crdtstore/record"},
 	"agent/server":           {"agent/server", "agent/alarm", "agent/internal/fake", "agent/internal/fleet", "agent/internal/kv", "agent/server/access", "agent/server/listen", "agent/index", "agent/api", "agent/client", "crdtstore", "p2p", "acl", "crdtstore/record"},
 	"agent/server/access":    {"configs/usertext", "agent/api", "crdtstore", "acl", "crdtstore/record"},

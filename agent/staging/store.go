@@ -6,7 +6,6 @@
 package staging
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"syncagent/agent/internal/kv"
@@ -27,6 +26,7 @@ type Store struct {
 	steady   bool           // see Steady
 
 	connected func(record.PublicKey) bool // nil: the store has no network
+	rejoining func() bool                 // see WithRejoining; may be nil
 }
 
 // New returns the store of an agent as it is. Synced reports whether the agent has synced with another member since its start. Taken may
@@ -44,6 +44,12 @@ func (s Store) WithRenewals(t *renewal.Table) Store {
 // WithPeers returns the store with a function that says which members are connected. IncomingBelow needs it.
 func (s Store) WithPeers(connected func(record.PublicKey) bool) Store {
 	s.connected = connected
+	return s
+}
+
+// WithRejoining returns the store with a function that says whether the writes that this host has missed are on their way.
+func (s Store) WithRejoining(rejoining func() bool) Store {
+	s.rejoining = rejoining
 	return s
 }
 
@@ -100,20 +106,35 @@ type snapshot struct {
 func (n snapshot) Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error) {
 	stored, _ := n.stored(path, v)
 	outcome, err := n.Snapshot.Outcome(path, stored, reads)
-	if err != nil || outcome == crdtstore.OutcomeWithdrawn || n.store.synced() {
+	if err != nil || outcome == crdtstore.OutcomeWithdrawn {
 		return outcome, err
 	}
-	if v.IsZero() {
+	if v.IsZero() && !n.store.synced() {
 		return crdtstore.OutcomePending, nil
 	}
-	// A host that was off gets the policy before the writes, one of which may replace the version.
-	lapsed, err := n.Lapsed(path, stored)
-	if lapsed && n.store.reachesMember() {
+	if awaits, err := n.awaitsSuccessor(path, stored); err != nil || awaits {
 		return crdtstore.OutcomePending, err
 	}
-	return outcome, err
+	return outcome, nil
 }
 
-func (s Store) reachesMember() bool {
-	return s.connected != nil && slices.ContainsFunc(s.Policy().Members(), s.connected)
+// awaitsSuccessor reports whether a lapsed version may have a successor that the snapshot lacks. A host that was off or cut off can get
+// the policy before the writes.
+func (n snapshot) awaitsSuccessor(path string, v record.Version) (bool, error) {
+	if v.IsZero() || n.store.rejoining == nil {
+		return false, nil
+	}
+	if lapsed, err := n.Lapsed(path, v); err != nil || !lapsed {
+		return false, err
+	}
+	if n.store.rejoining() {
+		return true, nil
+	}
+	now, err := n.store.Store.Snapshot() // the sync may have ended just now
+	if err != nil {
+		return false, err
+	}
+	defer now.Close()
+	lapsed, err := now.Lapsed(path, v)
+	return !lapsed, err
 }

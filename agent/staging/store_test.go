@@ -12,7 +12,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-func TestLapsedVersionWaitsOnlyForAFirstSyncThatIsUnderWay(t *testing.T) {
+func TestLapsedVersionWaitsOnlyForASyncThatIsUnderWay(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -41,14 +41,15 @@ func TestLapsedVersionWaitsOnlyForAFirstSyncThatIsUnderWay(t *testing.T) {
 	grant(2, "read")
 
 	for _, c := range []struct {
-		synced, connected bool
+		synced, rejoining bool
 		want              crdtstore.Outcome
 	}{
-		{connected: true, want: crdtstore.OutcomePending},
-		{connected: true, synced: true, want: crdtstore.OutcomeReplaced},
+		{rejoining: true, want: crdtstore.OutcomePending},
+		{rejoining: true, synced: true, want: crdtstore.OutcomePending}, // after a cut
+		{synced: true, want: crdtstore.OutcomeReplaced},
 		{want: crdtstore.OutcomeReplaced},
 	} {
-		files := New(store, self, func() bool { return c.synced }, nil).WithPeers(func(record.PublicKey) bool { return c.connected }).Files()
+		files := New(store, self, func() bool { return c.synced }, nil).WithRejoining(func() bool { return c.rejoining }).Files()
 		snap, err := files.Snapshot()
 		must(err)
 		got, err := snap.Outcome("/x", v, true)
