@@ -2,7 +2,10 @@ package crdtstore
 
 import (
 	"errors"
+	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"syncagent/acl"
@@ -150,5 +153,25 @@ func TestStrandedValues(t *testing.T) {
 				t.Errorf("%d values may be withdrawn, want the one that this host lacks; %v", listed, err)
 			}
 		})
+	}
+}
+
+func TestEachNewPolicyIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	var log strings.Builder
+	o := n.options("a")
+	o.kv, o.chunks, o.Log = newMemKV(), newMemChunks(), slog.New(slog.NewTextHandler(&log, nil))
+	a := n.run("a", o)
+	text := n.openPolicy()
+	for range 2 {
+		if err := a.OfferPolicy(t.Context(), record.KeyOf(testKey("b")), text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := fmt.Sprintf(`msg="new policy" serial=%d signer=%s `, a.PolicyTexts()[0].Serial, o.Admins[0])
+	a.stop()
+	if strings.Count(log.String(), want) != 1 {
+		t.Errorf("want %s once in:\n%s", want, &log)
 	}
 }
