@@ -62,7 +62,7 @@ func (o lossOptions) keepLost(env *cli.Env, p *change, e *effect) ([]byte, error
 	default:
 		env.Note("kept %s", api.Counted(e.lost.count, "value"))
 	}
-	return text, nil
+	return surplusOf(keeps, versions).mark(text)
 }
 
 // keepHistory adds keep lines for the versions that would still become void, so that `restore` can undo a deploy. The current values
@@ -83,6 +83,10 @@ func keepHistory(env *cli.Env, p *change, e *effect) error {
 	if err != nil {
 		return err
 	}
+	text, err = surplusOf(kept.keeps, nil).mark(text)
+	if err != nil {
+		return err
+	}
 	env.Note("kept %s for the history", api.Counted(kept.count(), "version"))
 	return p.replace(text)
 }
@@ -100,6 +104,11 @@ func (r keepRoom) refuse(outcome string, needed int, ways ...string) error {
 	if r.used > 0 && needed <= acl.MaxKeeps {
 		ways = slices.Insert(ways, 0, wayPrune)
 	}
+	return r.refuseBy(outcome, needed, ways...)
+}
+
+// refuseBy is refuse with only these ways out.
+func (r keepRoom) refuseBy(outcome string, needed int, ways ...string) error {
 	return api.Errorf(api.CodeTooLarge, "%s: this needs %s, and the policy has room for %d", outcome, api.Counted(needed, "`keep` line"), r.free).
 		WithHint("choose one of these ways:\n  %s", strings.Join(ways, "\n  "))
 }

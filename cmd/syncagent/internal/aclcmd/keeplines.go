@@ -24,6 +24,12 @@ type keepLine struct {
 // voidedVersions are the versions that a text would void.
 type voidedVersions struct {
 	lines map[acl.Keep]*keepLine // by the write if all of it counts, and otherwise by the version
+	all   []voidedVersion        // those of one path come together, the newest first
+}
+
+type voidedVersion struct {
+	version, hiddenBy record.Version // the second may be zero
+	superseded        bool
 }
 
 func wholeWrite(v record.Version) acl.Keep {
@@ -45,11 +51,12 @@ func (v *voidedVersions) add(one *apiv1.VoidedVersion) error {
 	if one.GetRenewed() {
 		line.renewed++
 	}
-	if one.GetHiddenBy() == "" {
-		return nil
+	var later record.Version
+	if one.GetHiddenBy() != "" {
+		later, _, err = record.ParseVersion(one.GetHiddenBy())
+		line.hiddenBy = append(line.hiddenBy, later)
 	}
-	later, _, err := record.ParseVersion(one.GetHiddenBy())
-	line.hiddenBy = append(line.hiddenBy, later)
+	v.all = append(v.all, voidedVersion{version: version, hiddenBy: later, superseded: one.GetSuperseded()})
 	return err
 }
 

@@ -56,7 +56,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 			return cannotKeepAll(err)
 		case o.revokes != "":
 			return confirmRevocation(env, p, o, e, err)
-		case err != nil && !o.drop && (o.keep || !o.admits):
+		case err != nil && !o.drop && (o.keep || !o.admits), api.CodeOf(err) == api.CodeTooLarge && !o.admits:
 			return err
 		}
 		if err := acceptLosses(env, o, e, exposures(p, e)); err != nil {

@@ -12,6 +12,9 @@ import (
 // settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
 // the hosts of a revoked invitation may have kept versions, and without those other values are lost.
 func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, options previewOptions) (*effect, error) {
+	if err := releaseSurplus(ctx, env, p, loss); err != nil {
+		return &effect{}, err
+	}
 	e, err := preview(ctx, env, p, options)
 	if options.voided && !loss.keepAll && api.CodeOf(err) == api.CodeBadRequest {
 		options.voided = false

@@ -1,0 +1,168 @@
+package aclcmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// releaseSurplus makes sure that the surplus of a keep line shields nothing from a change. A line that would do so is replaced by lines
+// for the single versions that stay. In a routine change that concerns only current values, about which the admin has to decide.
+func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions) error {
+	if p.base() == nil || o.revokes != "" { // dropUnreviewed removes the lines of a revoked key
+		return nil
+	}
+	lines := p.surplus()
+	if len(lines) == 0 {
+		return nil
+	}
+	bare, err := previewWithout(ctx, env, p, lines)
+	if api.CodeOf(err) == api.CodeBadRequest {
+		env.Note("this agent is too old to list the history, so all `keep` lines stay")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(lines, func(k acl.Keep, _ map[uint16]bool) bool { return !bare.kept[k].IsZero() }) // --keep-all relies on all of these
+	current := slices.Concat(bare.lost.versions, bare.undeleted.versions)
+	if o.keep {
+		lines.ask(current)
+	}
+	text, err := lines.mark(p.text)
+	if err != nil {
+		return err
+	}
+	if err := p.replace(text); err != nil {
+		return err
+	}
+	routine := o.routine(p)
+	if routine && !slices.ContainsFunc(current, lines.isSurplus) {
+		return nil
+	}
+	going, err := goingVersions(ctx, env, p, lines, bare.voided.all)
+	if err != nil {
+		return err
+	}
+	if routine && !slices.ContainsFunc(current, func(v record.Version) bool { return going[v] }) {
+		return nil
+	}
+	return lines.split(p, bare.voided.all, going)
+}
+
+// previewWithout returns the effect that a change would have without these lines.
+func previewWithout(ctx context.Context, env *cli.Env, p *change, lines surplusLines) (_ *effect, err error) {
+	without := *p
+	without.text, err = acl.RemoveKeeps(p.text, lines.keeps())
+	if err != nil {
+		return nil, err
+	}
+	return preview(ctx, env, &without, previewOptions{voided: true})
+}
+
+func (s surplusLines) isSurplus(v record.Version) bool {
+	line, found := s.lineOf(v)
+	return found && !s[line][v.Index]
+}
+
+// goingVersions returns the versions that a change is meant to void, of those that it would void without the lines. A surplus version
+// goes if it loses its rule only now, if its author is no longer trusted with it, or if it would take the place of one that goes.
+func goingVersions(ctx context.Context, env *cli.Env, p *change, lines surplusLines, voided []voidedVersion) (map[record.Version]bool, error) {
+	unchanged := &change{network: p.network, now: p.now, next: p.now.File, text: acl.SetHeader(p.now.Text, p.network, p.serial)}
+	before, err := previewWithout(ctx, env, unchanged, lines)
+	if err != nil {
+		return nil, err
+	}
+	distrusted, err := distrustedVersions(ctx, env, p)
+	if err != nil {
+		return nil, err
+	}
+	unaffected := map[record.Version]bool{}
+	for _, v := range before.voided.all {
+		unaffected[v.version] = !distrusted[v.version]
+	}
+	going := map[record.Version]bool{}
+	for _, v := range voided { // a version follows the one that hides it
+		if lines.isSurplus(v.version) {
+			going[v.version] = !unaffected[v.version] || going[v.hiddenBy]
+		} else if _, asked := lines.lineOf(v.version); !asked {
+			going[v.version] = true
+		}
+	}
+	return going, nil
+}
+
+// distrustedVersions returns what keys wrote after the retirement that a change gives them, and all of the keys whose names it takes.
+func distrustedVersions(ctx context.Context, env *cli.Env, p *change) (map[record.Version]bool, error) {
+	trustedUntil := map[record.PublicKey]time.Time{}
+	for _, r := range p.now.File.Lacks(p.next).Retired {
+		trustedUntil[r.Key] = r.Until
+	}
+	for _, k := range p.next.Former {
+		if p.now.File.AliasOf(k.Key) != "" {
+			trustedUntil[k.Key] = time.Time{}
+		}
+	}
+	versions := map[record.Version]bool{}
+	for key, until := range trustedUntil {
+		written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String()})
+		if err != nil {
+			return nil, err
+		}
+		for _, w := range written {
+			v, _, err := record.ParseVersion(w.GetEntry().GetVersion())
+			if err != nil {
+				return nil, err
+			}
+			versions[v] = v.HLC.Time().After(until)
+		}
+	}
+	return versions, nil
+}
+
+// split replaces each line that covers a version which goes. What was asked for stays, as do the other current versions.
+func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.Version]bool) error {
+	ended := surplusLines{}
+	for _, v := range voided {
+		for _, line := range []acl.Keep{{Version: v.version}, wholeWrite(v.version)} {
+			if going[v.version] && s[line] != nil {
+				ended[line] = s[line]
+			}
+		}
+	}
+	var asked, others []acl.Keep
+	for line, indexes := range ended {
+		for i := range indexes {
+			line.Version.Index = i
+			asked = append(asked, acl.Keep{Version: line.Version})
+		}
+	}
+	for _, v := range voided {
+		if ended.isSurplus(v.version) && !v.superseded && !going[v.version] {
+			others = append(others, acl.Keep{Version: v.version})
+		}
+	}
+	text, err := acl.RemoveKeeps(p.text, ended.keeps())
+	if err != nil {
+		return err
+	}
+	singles := slices.SortedFunc(slices.Values(slices.Concat(asked, others)), newerFirst)
+	text, err = acl.AddKeeps(text, singles)
+	if err != nil { // the text is valid, so only its limits can refuse the lines
+		return roomIn(p.text, p.next).refuseBy("nothing is changed, since only a part of some kept writes would stay", len(singles),
+			"keep these writes whole: use `syncagent acl apply --keep`",
+			wayRewrite+";\n    then remove the `keep` lines of the earlier writes")
+	}
+	text, err = surplusOf(others, nil).mark(text)
+	if err != nil {
+		return err
+	}
+	return p.replace(text)
+}
