@@ -43,7 +43,13 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 // admitGroups returns the groups that the hosts get, and the text in force with those that are new. The list is never empty: "" is no group.
 func admitGroups(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptions) (text []byte, groups []string, err error) {
 	text = now.Text
-	groups = slices.Compact(slices.Sorted(slices.Values(o.groups)))
+	for _, group := range o.groups {
+		if group == "" { // it overrides the groups before it, such as the default of a wrapper
+			groups = nil
+		} else if !slices.Contains(groups, group) {
+			groups = append(groups, group)
+		}
+	}
 	if !o.groupGiven && !now.File.HasGroup(DefaultGroup) {
 		env.Note("the policy has no group %s, so the host gets only the rights of *; choose a group with --group", DefaultGroup)
 		groups = nil
@@ -56,7 +62,7 @@ func admitGroups(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOpt
 		return text, groups, nil
 	}
 	for _, group := range groups {
-		if group == "" || now.File.HasGroup(group) {
+		if now.File.HasGroup(group) {
 			continue
 		}
 		text, err = acl.AddGroup(text, group)

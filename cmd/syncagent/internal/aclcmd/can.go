@@ -41,6 +41,9 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 		word, at = at, word
 	}
 	want, ok := map[string]acl.Op{"read": acl.Read, "r": acl.Read, "write": acl.Write, "w": acl.Write, "rw": acl.Read | acl.Write}[word]
+	if !ok && len(args) == 2 && !strings.HasPrefix(at, "/") {
+		return cli.Usagef("missing PATH").WithHint("usage: syncagent acl can [WHO] OPERATION PATH")
+	}
 	if !ok {
 		return cli.Usagef("operation %q: want read, write or rw", word).WithHint("usage: syncagent acl can [WHO] OPERATION PATH")
 	}

@@ -35,6 +35,12 @@ func keepVoided(env *cli.Env, p *change, e *effect) ([]byte, error) {
 	}
 	kept := keptBy(slices.Concat(current, older[:fit]))
 	env.Note("this keeps %s and %s", api.Counted(kept.current, "current version"), api.Counted(kept.superseded, "superseded version"))
+	for _, author := range e.kept {
+		if !revokes(p.now.All, author) {
+			env.Note("the versions that the policy keeps already stay too")
+			break
+		}
+	}
 	return acl.AddKeeps(p.text, kept.keeps)
 }
 

@@ -108,7 +108,8 @@ func acceptLosses(env *cli.Env, o lossOptions, e *effect, exposed []string) erro
 	case e.displacing.count > 0:
 		hint = "accept that with --drop; to keep a present value, write it again first"
 	case len(exposed) > 0:
-		hint = "copy the `retired` lines from `syncagent acl show` into the file; or accept this with --drop"
+		hint = "copy the `retired` lines from `syncagent acl show` into the file; or accept this with --drop\n" +
+			"if a key was replaced, start again from the output of that command: the file also lacks the new key"
 	}
 	if hint != "" {
 		return api.Errorf(codeWouldLose, "%s", strings.Join(append(losses, exposed...), "\n")).WithHint("%s", hint)
