@@ -234,11 +234,16 @@ func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	defer ax.wakeDialer() // once for all: it then goes through the whole book
+	anyKept := false
 	for _, signed := range records {
-		if err := ax.noteRecord(from, signed); err != nil {
+		kept, err := ax.noteRecord(from, signed)
+		if err != nil {
 			return err
 		}
+		anyKept = anyKept || kept
+	}
+	if anyKept {
+		ax.wakeDialer() // once for all: it then goes through the whole book
 	}
 	return nil
 }
@@ -246,11 +251,11 @@ func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
 // noteOwnRecord takes the record in a member's hello. If we hold a later one, the member gets that back. Records are dated by the
 // clock, so a host that lost its book, and whose clock is behind or was ahead, would otherwise keep its old addresses everywhere.
 func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
-	last, _ := ax.book.Get(s.id)
-	if ax.noteRecord(s.id, signed) != nil {
+	kept, err := ax.noteRecord(s.id, signed)
+	if err != nil {
 		return // without a valid one, it is reached as it was
 	}
-	if !bytes.Equal(last.Signed, signed) {
+	if kept {
 		ax.wakeDialer()
 	}
 	for _, c := range ax.net.ConnsToPeer(s.id) {
@@ -262,16 +267,17 @@ func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
 }
 
 // noteRecord keeps the record of a member if it is new, and passes it on if it is the sender's own.
-func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
+func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) (kept bool, err error) {
 	id, r, err := ax.book.Verify(signed)
 	if err != nil {
-		return err
+		return false, err
 	}
 	k, err := record.PublicKeyOf(id)
 	isMember := err == nil && ax.replica.Rights().Member(k)
 	last, _ := ax.book.Get(id)
 	switch {
 	case !isMember || !ax.book.Keep(id, r):
+		return false, nil
 	case k == ax.me.public:
 		ax.announce() // signs the present addresses with a still later date
 	case id == from && len(last.Addrs)+len(r.Addrs) > 0 && ax.isNews(from, last): // a host that never listened is no news to others
@@ -279,7 +285,7 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 	default:
 		ax.unsaved.Notify()
 	}
-	return nil
+	return true, nil
 }
 
 // isNews reports whether other members are likely to lack the record that a peer has brought of itself. The first hosts that a new member

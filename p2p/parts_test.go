@@ -126,7 +126,7 @@ func TestAddrExchangePassesOnANewRecordOnce(t *testing.T) {
 	ax := &addrExchange{me: testIdentity(a), book: must(addrbook.Open("")), sessions: tableOf(moved, other), replica: a,
 		wakeDialer: func() { wakes++ }, unsaved: pause.NewSignal()}
 	for range 2 {
-		if err := ax.noteRecord(moved.id, r.Signed); err != nil {
+		if _, err := ax.noteRecord(moved.id, r.Signed); err != nil {
 			t.Fatal(err)
 		}
 	}

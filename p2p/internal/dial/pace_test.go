@@ -54,6 +54,18 @@ func TestNewHostOfALargeRushWaitsUntilItIsKnown(t *testing.T) {
 	}
 }
 
+func TestG11_LostMemberIsDialledDuringALargeRush(t *testing.T) {
+	w := newWorld(250)
+	w.revive(w.members)
+	w.plan.rush = true
+	w.connected["bootstrap host"] = true
+	w.members[30].met = 1
+	w.run(time.Second)
+	if !w.connected[w.members[30].id] || w.attempts != 1 {
+		t.Errorf("want one attempt, at the lost member; got %d, and the connections %v", w.attempts, w.connected)
+	}
+}
+
 func TestG11_HostIsCalmOnlyWhileNobodyFails(t *testing.T) {
 	w := newWorld(100)
 	w.plan.rush = true

@@ -166,6 +166,8 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 			due = append(due, a)
 		case a.urgent && !inLanes && (!paced || a.state.seemsOff(now)): // it was connected last, so it is the likeliest end of a cut
 			due = append(due, a)
+		case a.urgent && a.wasMet && !inLanes && p.rush && p.isPartial(): // the gaps of such a rush are too long for the end of a cut
+			due = append(due, a)
 		default: // it waits for a lane, or for the pace
 			queue = append(queue, a)
 		}
