@@ -118,7 +118,7 @@ func (p *planner) show(ctx context.Context, e edit) {
 		p.say(p.env.Note, "%s: its files at %s stay, except those that it wrote of values with a TTL", e.old, e.old.To)
 		return
 	case len(had.Lasting) > 0:
-		p.say(p.env.Note, "%s: these files stay, and get no more changes: %s", e.old, cli.Some(had.Lasting))
+		p.say(p.env.Note, "%s: these files stay, and get no more changes from this definition: %s", e.old, cli.Some(had.Lasting))
 	}
 	if len(had.Shrinking) > 0 {
 		p.say(p.env.Warn, "%s: these files stay, and are rendered once more without their values with a TTL: %s", e.old, cli.Some(had.Shrinking))
