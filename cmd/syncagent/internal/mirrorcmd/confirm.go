@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -69,21 +70,34 @@ func runConfirm(ctx context.Context, env *cli.Env, args []string, o confirmOptio
 		r.Name, r.AllHosts = args[0], o.allHosts
 		return cli.Ask(ctx, env, env.Agent().Agent.ConfirmMirror, r)
 	}
-	r, err := send(&apiv1.ConfirmMirrorRequest{Ask: !o.yes, Yes: o.yes})
-	switch {
-	case err != nil && api.ErrorOf(err).Message == api.UnknownField: // an older agent cannot list what it would grant
-		r, err = send(&apiv1.ConfirmMirrorRequest{})
-	case r.GetNeedsYes():
-		if err := askForAll(env, r.GetHolds()); err != nil {
-			return err
-		}
-		r, err = send(&apiv1.ConfirmMirrorRequest{Yes: true})
-	}
+	r, err := o.grant(send, func(holds []*apiv1.MirrorHold) error { return askForAll(env, holds) })
 	if err != nil {
 		return err
 	}
 	env.Show(cli.MessageJSON(r), func() { env.Note("%s%s", o.summary(args[0], r), listHolds(r.GetHolds())) })
 	return nil
+}
+
+// confirmCall sends a confirmation to the agent.
+type confirmCall func(*apiv1.ConfirmMirrorRequest) (*apiv1.ConfirmMirrorResponse, error)
+
+// grant makes the confirmation. The user may take minutes to answer, so a yes counts only if the agent still sends the same list.
+func (o confirmOptions) grant(send confirmCall, ask func([]*apiv1.MirrorHold) error) (*apiv1.ConfirmMirrorResponse, error) {
+	r, err := send(&apiv1.ConfirmMirrorRequest{Ask: !o.yes, Yes: o.yes})
+	if err != nil && api.ErrorOf(err).Message == api.UnknownField { // an older agent cannot list what it would grant
+		return send(&apiv1.ConfirmMirrorRequest{})
+	}
+	for r.GetNeedsYes() {
+		if err := ask(r.GetHolds()); err != nil {
+			return nil, err
+		}
+		agreed := r
+		r, err = send(&apiv1.ConfirmMirrorRequest{Ask: true})
+		if proto.Equal(r, agreed) {
+			return send(&apiv1.ConfirmMirrorRequest{Yes: true})
+		}
+	}
+	return r, err
 }
 
 // askForAll lists what a confirmation would grant, and fails unless the user agrees to all of it.

@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,5 +37,25 @@ func TestConfirmWithAnEarlierAgent(t *testing.T) {
 	code := program.Run(t.Context(), args, strings.NewReader(""), &out, &out)
 	if code != cli.ExitOK || out.String() != "syncagent: removing 25 files here; confirmed for all hosts: 25 paths\n" {
 		t.Errorf("exit code %d: %s", code, &out)
+	}
+}
+
+func TestConfirmAsksAgainIfMoreIsHeldAfterTheAnswer(t *testing.T) {
+	removals := int64(25)
+	var shown, granted []int64
+	send := func(r *apiv1.ConfirmMirrorRequest) (*apiv1.ConfirmMirrorResponse, error) {
+		if r.GetYes() {
+			granted = append(granted, removals)
+		}
+		holds := []*apiv1.MirrorHold{{Kind: apiv1.MirrorHold_KIND_REMOVALS, Count: removals}, {Kind: apiv1.MirrorHold_KIND_REFUSED}}
+		return &apiv1.ConfirmMirrorResponse{Holds: holds, NeedsYes: !r.GetYes()}, nil
+	}
+	_, err := confirmOptions{}.grant(send, func(holds []*apiv1.MirrorHold) error {
+		shown = append(shown, holds[0].GetCount())
+		removals = 500
+		return nil
+	})
+	if err != nil || !slices.Equal(shown, []int64{25, 500}) || !slices.Equal(granted, []int64{500}) {
+		t.Errorf("shown %d, granted %d: %v", shown, granted, err)
 	}
 }
