@@ -145,10 +145,18 @@ func TestDeploySucceedsBesideHarmlessWrites(t *testing.T) {
 func TestDeploySucceedsWithoutHostsOutsideItsWait(t *testing.T) {
 	t.Parallel()
 	withDeployers(t, "", func(d *deployers) {
+		d.bob.run(d.deploy(values{"same": "0", "gone": "0"}, "/app", "--wait all")...)
 		d.ann.stop()
 		time.Sleep(time.Minute)
 		for form, warning := range map[string]string{"1": "", "bob": "", "connected": "no other host was reached.*\n$"} {
-			d.want(d.bob.try(d.deploy(values{"page": form}, "/app", "--delete --wait "+form)...), cli.ExitOK, warning)
+			deploy := d.deploy(values{"same": "0", "page": form}, "/app", "--delete --wait "+form)
+			for range 2 { // the second one writes nothing
+				began := time.Now()
+				d.want(d.bob.try(deploy...), cli.ExitOK, warning)
+				if waited := time.Since(began); waited > 5*time.Second {
+					d.t.Errorf("--wait %s has taken %s of virtual time", form, waited)
+				}
+			}
 		}
 	})
 }

@@ -38,13 +38,17 @@ func (i *Importer) printModes() {
 		return
 	}
 	i.env.Warn("public values become private, so applications may no longer be able to read their files: %s", i.private.named)
+	effect := "this gives them their earlier modes"
+	if i.dir != "" {
+		effect = "this imports them again with their earlier modes"
+	}
 	switch {
 	case i.writer.hold:
-		i.env.Hint("if they should stay public, let others read their files; once the rollout has ended, this gives them their earlier modes:")
+		i.env.Hint("if they should stay public, let others read their files; once the rollout has succeeded, %s:", effect)
 	case i.DryRun:
-		i.env.Hint("if they should stay public, let others read their files; after the import, this gives them their earlier modes:")
+		i.env.Hint("if they should stay public, let others read their files; after the import, %s:", effect)
 	default:
-		i.env.Hint("if they should be public, this gives them their earlier modes:")
+		i.env.Hint("if they should be public, %s:", effect)
 	}
 	i.private.paths.print(i.env, i.repairs)
 	i.private.paths.close()

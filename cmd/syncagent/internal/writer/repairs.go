@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/shell"
@@ -74,17 +75,36 @@ func (w *Writer) repairFlags(r repair) string {
 	if w.keyFile != "" {
 		flags += " --key " + shell.Quote(w.keyFile)
 	}
-	return flags
+	return flags + agentFlags(w.env)
+}
+
+// agentFlags returns the flags that lead another command to the same agent, each after a space and quoted for a shell. That includes
+// those from the environment, which may have been set for one command.
+func agentFlags(env *cli.Env) string {
+	var flags strings.Builder
+	add := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(&flags, " %s %s", name, shell.Quote(value))
+		}
+	}
+	add("--config", env.ConfigFile)
+	add("--socket", env.Socket)
+	add("--server", env.Server.Address)
+	add("--cert", env.Server.Cert)
+	add("--key-file", env.Server.Key)
+	add("--ca", env.Server.CA)
+	return flags.String()
 }
 
 // putsAgain returns a command for each path that writes its stored value again, with the earlier mode.
 func (w *Writer) putsAgain(r repair, paths []string) (commands []string) {
 	quotedFlags := w.repairFlags(r)
+	quotedAgent := agentFlags(w.env)
 	for _, path := range paths {
 		if r.empty {
 			commands = append(commands, fmt.Sprintf("syncagent put %s '' %s", shell.Quote(path), quotedFlags))
 		} else {
-			commands = append(commands, fmt.Sprintf("syncagent get %s | syncagent put %[1]s - %s", shell.Quote(path), quotedFlags))
+			commands = append(commands, fmt.Sprintf("syncagent get %s%s | syncagent put %[1]s - %[3]s", shell.Quote(path), quotedAgent, quotedFlags))
 		}
 	}
 	return commands
