@@ -184,7 +184,7 @@ func (w *Writer) CatchUpWithAwaited(ctx context.Context, prefix string) error {
 		question = &apiv1.WaitRequest{Hosts: w.awaited}
 	}
 	question.CatchUp = prefix
-	r, err := w.askWait(ctx, question, min(cmp.Or(w.env.Timeout, waitTime), waitTime))
+	r, err := w.askWait(ctx, question, w.catchUpTime())
 	switch {
 	case errors.Is(err, errOlderAgent):
 		return errors.New("the agent is too old to ask the other hosts")
@@ -195,6 +195,9 @@ func (w *Writer) CatchUpWithAwaited(ctx context.Context, prefix string) error {
 	}
 	return nil
 }
+
+// catchUpTime is how long a command may wait for the writes of others after its own wait.
+func (w *Writer) catchUpTime() time.Duration { return min(cmp.Or(w.env.Timeout, waitTime), waitTime) }
 
 // awaiting is the state of one Await.
 type awaiting struct {

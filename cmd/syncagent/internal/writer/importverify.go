@@ -8,11 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 )
 
@@ -26,6 +28,16 @@ type intent struct {
 	cursor string // of its first look at the store; empty: unknown
 	end    string // the HLC of its last write, or else of the end of its comparison; empty: unknown
 	doubt  error  // the first reason why Verify may miss a difference
+
+	deadline time.Time // of Verify's wait for values that are on their way
+}
+
+// arrivalPoll is the pause between two looks for values that are on their way.
+const arrivalPoll = 100 * time.Millisecond
+
+// awaitArrival pauses before the next look. It returns false if the time is up.
+func (i *Importer) awaitArrival(ctx context.Context) bool {
+	return time.Now().Before(i.intent.deadline) && pause.For(ctx, arrivalPoll)
 }
 
 // stateOf returns a word for a content and a mode. Without a mode, it is the beginning of the words for all modes.
@@ -82,6 +94,7 @@ func (i *Importer) Verify(ctx context.Context) error {
 	if !i.writer.Waits() {
 		return nil
 	}
+	i.intent.deadline = time.Now().Add(i.writer.catchUpTime())
 	i.doubt(i.writer.CatchUpWithAwaited(ctx, i.prefix))
 	found := differences{}
 	i.doubt(i.findDifferences(ctx, found))
@@ -175,6 +188,9 @@ func (i *Importer) findSuspects(ctx context.Context) (suspects, error) {
 	}
 	gaps := i.env.Gaps(ctx, request)
 	if i.Delete {
+		for gaps.GetNotArrived() > 0 && i.awaitArrival(ctx) { // they are new, or checkDelete would have refused the import
+			gaps = i.env.Gaps(ctx, request)
+		}
 		i.doubt(cmp.Or(api.HiddenError(i.prefix, gaps), api.AwaitedError(i.prefix, gaps, false)))
 	}
 	s := suspects{all: true, changed: map[string]bool{}, extra: map[string]bool{}}
@@ -215,7 +231,14 @@ func (i *Importer) compareStates(ctx context.Context, states map[string]string, 
 	for path := range states {
 		found[path] = nil
 	}
-	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: slices.Sorted(maps.Keys(states)), Values: true, Check: apiv1.Check_CHECK_ARRIVED}
+	paths := slices.Sorted(maps.Keys(states))
+	for { // a large value follows the news of its write
+		gaps := i.env.Awaited(ctx, i.prefix, paths...)
+		if gaps.GetNotArrived()+gaps.GetOutdated() == 0 || !i.awaitArrival(ctx) {
+			break
+		}
+	}
+	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
 	judge := func(gaps *apiv1.Gaps) error {
 		i.doubt(api.AwaitedError(i.prefix, gaps, true))
 		return nil
