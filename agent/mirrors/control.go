@@ -62,7 +62,7 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 		return nil, err
 	}
 	granted := holds(now.GetHolds()).grantedBy(request)
-	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && granted.needYes()}
+	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && granted.needYes(request.GetAllHosts())}
 	if r.GetNeedsYes() {
 		return r, nil
 	}
@@ -208,13 +208,14 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 			break
 		}
 		change := append(one.Waiting(), one.Refused()...)
-		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
-		r.Changes = int64(len(change) + one.UndoEdits())
 		if one.template != nil && one.template.Accept() {
 			r.Removals = 1
 		} else {
 			r.Removals = int64(one.Mirror.Confirm())
 		}
+		// After the removals: a pass may begin at once, and beside a forced file the check would refuse them.
+		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
+		r.Changes = int64(len(change) + one.UndoEdits())
 		if one.template != nil && len(change) == 0 { // values that have stayed too briefly for an alarm
 			r.Released = int64(one.template.Release())
 		}

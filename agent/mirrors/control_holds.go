@@ -52,8 +52,10 @@ func (h holds) grantedBy(r *apiv1.ConfirmMirrorRequest) holds {
 }
 
 // needYes reports whether an operator who means one of the holds would also force a change that may be bad.
-func (h holds) needYes() bool {
-	return len(h) > 1 && h.has(apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_ON_TRIAL)
+func (h holds) needYes(allHosts bool) bool {
+	suspect := h.has(apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_ON_TRIAL)
+	endsOtherTrial := allHosts && h.has(apiv1.MirrorHold_KIND_WAITING) // on the hosts that this one waits for
+	return len(h) > 1 && (suspect || endsOtherTrial)
 }
 
 func kindOfWait(stopped bool) apiv1.MirrorHold_Kind {

@@ -164,7 +164,8 @@ func TestConfirmationAsksOnlyForWhatItGrants(t *testing.T) {
 		here, forAll bool
 	}{
 		{"REFUSED", false, false},
-		{"REMOVALS WAITING EDITS", false, false},
+		{"WAITING", false, false},
+		{"REMOVALS WAITING EDITS", false, true},
 		{"REMOVALS ON_TRIAL", false, true},
 		{"REFUSED NO_ROOM", false, true},
 		{"STOPPED EXPIRED", false, true},
@@ -175,7 +176,7 @@ func TestConfirmationAsksOnlyForWhatItGrants(t *testing.T) {
 			h.add(apiv1.MirrorHold_Kind(apiv1.MirrorHold_Kind_value["KIND_"+kind]), []string{"/a"})
 		}
 		for allHosts, want := range map[bool]bool{false: c.here, true: c.forAll} {
-			if got := h.grantedBy(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: allHosts}).needYes(); got != want {
+			if got := h.grantedBy(&apiv1.ConfirmMirrorRequest{Ask: true, AllHosts: allHosts}).needYes(allHosts); got != want {
 				t.Errorf("%s, for all hosts %t: asks %t", c.held, allHosts, got)
 			}
 		}
