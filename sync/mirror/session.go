@@ -222,6 +222,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	confirmed := s.board.confirmedRemovals()
+	confirmedAtStart := maps.Clone(confirmed) // later confirmations last for the next pass, which compares the mounts
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
@@ -243,6 +244,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		if err := s.delayer.beforePlan(ctx); err != nil {
 			return err
 		}
+		maps.Copy(confirmed, s.board.confirmedRemovals()) // a change that was forced during the last step must not go without them
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {
 			s.stepper.DelayRemovals(&p)
@@ -265,7 +267,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	s.delayer.afterPass()
-	s.board.endConfirmations(confirmed, s.todo.isPending)
+	s.board.endConfirmations(confirmedAtStart, s.todo.isPending)
 	s.retired = s.o.swaps() || s.todo.isFull() // a mirror that has stopped swapping has old generations for a while
 	s.todo.endPass()
 	if s.stepper.Standing().Pinned { // LastGood must not take these files for those of the source
