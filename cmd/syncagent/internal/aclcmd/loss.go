@@ -33,10 +33,10 @@ type lossOptions struct {
 	keepAll         bool     // the revocation voids no version that counts now
 }
 
-func (f *lossOptions) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.keep, "keep", false, "keep the live values and the deletes that would be lost")
-	cmd.Flags().BoolVar(&f.drop, "drop", false, "accept that values are lost or replaced, or that deleted values or retired keys return")
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read rights")
+func (o *lossOptions) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.keep, "keep", false, "keep the live values and the deletes that would be lost")
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost or replaced, or that deleted values or retired keys return")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read rights")
 	cmd.MarkFlagsMutuallyExclusive("keep", "drop")
 }
 
