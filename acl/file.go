@@ -60,7 +60,7 @@ type File struct {
 	Tests      []Test
 	Warnings   []Warning // in the order of lines
 
-	past map[record.PublicKey][]Rule // those of Rules that belong to a retired key: see pastMark
+	past map[record.PublicKey][]Rule // the rules of each retired key; see pastMark
 
 	lineage *Lineage // nil: the text has no parent
 	// While a fork is open, agents judge by a file with further lines: see withForks.

@@ -145,7 +145,7 @@ func TestRetire(t *testing.T) {
 	}
 }
 
-// TestReplace: a host that was installed anew gets its name, its groups and its rules. What its old key wrote stays.
+// TestReplace: a reinstalled host gets its name, groups and rules. The values of its old key stay.
 func TestReplace(t *testing.T) {
 	until := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 	replace := func(b []byte) ([]byte, error) { return Replace(b, Identity{Alias: "web2", Key: key("new")}, until) }

@@ -21,7 +21,7 @@ import (
 const (
 	followRetry    = 200 * time.Millisecond // doubled up to followRetryMax
 	followRetryMax = 3 * time.Second
-	// refusedWithin is how long an agent takes to refuse a watch. A later refusal is that of the next agent, after a failover.
+	// refusedWithin is how long an agent takes to refuse a watch. A later refusal comes from the next agent, after a failover.
 	refusedWithin = time.Second
 	// behindFor is how long an agent may show less than the one before it until its state is reported all the same.
 	// Agents that reach each other are equal long before.

@@ -280,7 +280,7 @@ func (c *Client) CheckWrite(ctx context.Context, paths []string) error {
 			return failed(err)
 		}
 	}
-	if s.key != nil { // the rights are those of the key
+	if s.key != nil { // the key's rights apply
 		at, err := s.clock(ctx, paths...)
 		if err != nil {
 			return failed(err)

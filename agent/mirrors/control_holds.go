@@ -13,7 +13,7 @@ import (
 // namedPerHold is how many paths a hold names.
 const namedPerHold = 20
 
-// holds is what a mirror holds back. Each kind is there once at most, and only one of the kinds of a change.
+// holds is what a mirror holds back. It has at most one hold of each kind, and at most one for a change.
 type holds []*apiv1.MirrorHold
 
 // add adds a hold, unless it has no paths.
