@@ -8,16 +8,19 @@ import (
 )
 
 const (
-	rushAbove    = 10 // members
-	rushHosts    = 8  // that have signed their addresses within rushWindow
+	rushAbove    = 10  // members
+	rushHosts    = 8   // that have signed their addresses within rushWindow
+	rushLarge    = 100 // members; with more, rest is longer than rushLullShort
 	rushWindow   = time.Minute
 	rushLull     = 150 * time.Millisecond // for each member: so long without a new one ends it
 	rushLullMost = 30 * time.Second
 	rushRest     = 80 * time.Millisecond // for each member, see rest
 	rushRestMost = 20 * time.Second      // below rushLullMost, or a host that learns of joins only by syncs would leave the rush
 
-	// The longer a rush goes on, the slower the bootstrap hosts admit. So its window grows by its length.
-	rushLongest = 2 * time.Minute
+	// The longer a rush goes on, the slower the bootstrap hosts admit. So its window grows by its length, and its lull to a part of that.
+	rushLongest   = 2 * time.Minute
+	rushLullPart  = 4
+	rushLullShort = 8 * time.Second // at most, after a short rush
 )
 
 // rush tells whether many hosts are joining at present. They all need the bootstrap hosts, and the digests of any two hosts differ
@@ -77,8 +80,15 @@ func (r *rush) rest() time.Duration {
 
 func (r *rush) length() time.Duration { return min(r.grown.Sub(r.began), rushLongest) }
 
-// lull returns how long a rush outlasts its last join. The news of a join takes longer to cross a larger network.
-func (r *rush) lull() time.Duration { return min(time.Duration(r.members)*rushLull, rushLullMost) }
+// lull returns how long a rush outlasts its last join. The news of a join takes longer to cross a larger network, but shops behind
+// NAT wait for the end of the rush.
+func (r *rush) lull() time.Duration {
+	most := max(rushLullShort, r.length()/rushLullPart)
+	if r.members > rushLarge { // to a new host, even a long rush has just begun
+		most = rushLullMost
+	}
+	return min(time.Duration(r.members)*rushLull, most)
+}
 
 // isLoaded reports whether many hosts are joining, or new connections of a large network take long.
 func (n *Node) isLoaded() bool { return n.rush.lasts() || n.dialer.Busy() }

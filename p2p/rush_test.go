@@ -43,12 +43,7 @@ func TestRushTakesManyNewHosts(t *testing.T) {
 // A new host learns of all members at once, and of further ones perhaps only by its next sync.
 func TestNewHostStaysInALargeRushUntilItsNextSync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		keys, policy := testMembers(t, 250)
-		r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
-		for _, key := range keys[:rushHosts] {
-			must(r.book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), nil, nil))
-		}
-		r.noteMembers()
+		r := suddenRush(t, 250)
 		time.Sleep(r.rest() + maxQuietWait)
 		if !r.lasts() {
 			t.Error("it has left the rush, and would dial all bootstrap hosts")
@@ -56,9 +51,34 @@ func TestNewHostStaysInALargeRushUntilItsNextSync(t *testing.T) {
 	})
 }
 
+// Shops behind NAT get no hints during a rush, and many of them no gossip.
+func TestRushOfAHundredHostsEndsSoon(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := suddenRush(t, 100)
+		if !r.lasts() {
+			t.Fatal("no rush")
+		}
+		time.Sleep(8 * time.Second)
+		if r.lasts() {
+			t.Error("it still lasts")
+		}
+	})
+}
+
+// suddenRush returns the rush of a host that has just learnt of so many members.
+func suddenRush(t *testing.T, members int) *rush {
+	keys, policy := testMembers(t, members)
+	r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
+	for _, key := range keys[:rushHosts] {
+		must(r.book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), nil, nil))
+	}
+	r.noteMembers()
+	return r
+}
+
 func TestLongRushOutlastsAStall(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		keys, policy := testMembers(t, 150)
+		keys, policy := testMembers(t, 100)
 		all := policy.Keys
 		r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
 		for _, key := range keys[:rushHosts] { // later addresses do not spread in a rush
