@@ -12,9 +12,6 @@ import (
 // settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
 // the hosts of a revoked invitation may have kept versions, and without those other values are lost.
 func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, options previewOptions) (*effect, error) {
-	if err := releaseSurplus(ctx, env, p, loss); err != nil {
-		return &effect{}, err
-	}
 	e, err := preview(ctx, env, p, options)
 	if options.voided && !loss.keepAll && api.CodeOf(err) == api.CodeBadRequest {
 		options.voided = false
@@ -23,14 +20,15 @@ func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, opti
 			env.Note("this agent is too old to list the history, so none is kept for authors that lose a right")
 		}
 	}
+	release := func(env *cli.Env, p *change, e *effect) ([]byte, error) { return loss.withoutSurplus(ctx, env, p, e) }
 	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts}
 	switch {
 	case loss.keepAll:
 		steps = append(steps, keepVoided)
 	case loss.keep:
-		steps = append(steps, dropUnreviewed, loss.keepLost)
+		steps = append(steps, dropUnreviewed, release, loss.keepLost)
 	default:
-		steps = append(steps, dropUnreviewed)
+		steps = append(steps, dropUnreviewed, release)
 	}
 	for _, step := range steps {
 		if err != nil {

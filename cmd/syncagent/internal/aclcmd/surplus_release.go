@@ -1,8 +1,8 @@
 package aclcmd
 
 import (
+	"bytes"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,25 +13,46 @@ import (
 	"syncagent/crdtstore/record"
 )
 
+// withoutSurplus returns the text after releaseSurplus, or nil if that changes nothing. It must follow dropUnreviewed, which would not
+// recognise the lines of a revoked key once they are split. A revocation neither waits long for this step nor fails by it.
+func (o lossOptions) withoutSurplus(ctx context.Context, env *cli.Env, p *change, e *effect) ([]byte, error) {
+	if o.revokes != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = env.WithShortTimeout(ctx)
+		defer cancel()
+	}
+	released := *p
+	err := releaseSurplus(ctx, env, &released, o, e)
+	switch {
+	case err == nil && !bytes.Equal(released.text, p.text):
+		return released.text, nil
+	case o.revokes != "": // its warnings name the paths that fall back
+		return nil, nil
+	}
+	return nil, err
+}
+
 // releaseSurplus makes sure that the surplus of a keep line shields nothing from a change. A line that would do so is replaced by lines
 // for the single versions that stay. In a routine change that concerns only current values, about which the admin has to decide.
-func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions) error {
-	if p.base() == nil || o.revokes != "" { // dropUnreviewed removes the lines of a revoked key
+func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions, e *effect) error {
+	if p.base() == nil {
 		return nil
 	}
 	lines := p.surplus()
+	for _, k := range p.reviewed {
+		delete(lines, k)
+	}
 	if len(lines) == 0 {
 		return nil
 	}
 	bare, err := previewWithout(ctx, env, p, lines)
 	if api.CodeOf(err) == api.CodeBadRequest {
-		env.Note("this agent is too old to list the history, so all `keep` lines stay")
+		env.Note("this agent is too old to list the history, so its `keep` lines stay")
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(lines, func(k acl.Keep, _ map[uint16]bool) bool { return !bare.kept[k].IsZero() }) // --keep-all relies on all of these
 	current := slices.Concat(bare.lost.versions, bare.undeleted.versions)
 	if o.keep {
 		lines.ask(current)
@@ -43,15 +64,16 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions)
 	if err := p.replace(text); err != nil {
 		return err
 	}
-	routine := o.routine(p)
-	if routine && !slices.ContainsFunc(current, lines.isSurplus) {
+	// A delete that hides only surplus needs no decision: both become void here, and keepHistory keeps them together.
+	onlyCurrent := o.routine(p) && (o.keep || e.undeleted.count == 0)
+	if onlyCurrent && !slices.ContainsFunc(current, lines.isSurplus) {
 		return nil
 	}
 	going, err := goingVersions(ctx, env, p, lines, bare.voided.all)
 	if err != nil {
 		return err
 	}
-	if routine && !slices.ContainsFunc(current, func(v record.Version) bool { return going[v] }) {
+	if onlyCurrent && !slices.ContainsFunc(current, func(v record.Version) bool { return going[v] }) {
 		return nil
 	}
 	return lines.split(p, bare.voided.all, going)
