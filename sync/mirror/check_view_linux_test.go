@@ -128,6 +128,52 @@ func TestWhatACheckBuildsBelowTheVariableDoesNotGoLive(t *testing.T) {
 	b.expect(map[string]string{"a": "2"})
 }
 
+func TestCheckFindsWhatItBuildsBelowTheVariable(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "cd "+stagedUnnamed+"; cat * > .all; ! grep bad .all")
+	for _, change := range []op{put("/p/a", "bad"), put("/p/new", "bad")} {
+		b.src.write(change)
+		if err := b.once(); !errors.Is(err, ErrIncomplete) {
+			t.Error(err)
+		}
+		b.src.write(put("/p/a", "2"), del("/p/new"))
+		b.mustOnce()
+		b.expect(map[string]string{"a": "2"})
+	}
+}
+
+func TestCheckMayRenameFilesBelowTheVariable(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "cd "+stagedUnnamed+" && mv a b && mv b a")
+	b.src.write(put("/p/a", "2"))
+	b.mustOnce()
+	b.expect(map[string]string{"a": "2"})
+}
+
+func TestDaemonThatLeavesNoAccessTimeSeesTheChange(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, `echo > ../question && read found < ../answer && [ "$found" != a=bad ]`)
+	question, answer := b.path("../question"), b.path("../answer")
+	must(t, unix.Mkfifo(question, 0o600), unix.Mkfifo(answer, 0o600))
+	for _, text := range []string{"bad", "good"} {
+		b.src.write(put("/p/a", text))
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			staged := strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")
+			go func() { // after an error the check times out
+				_, _ = os.ReadFile(question)
+				found := stateOf(staged)
+				_ = unix.Lutimes(staged, make([]unix.Timeval, 2))
+				_ = os.WriteFile(answer, []byte(found+"\n"), 0o600)
+			}()
+			return runCommand(ctx, c, stdin, env)
+		}
+		if err := m.Once(t.Context()); (err != nil) != (text == "bad") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
 func TestNameThatCannotBeStagedHoldsOnlyItsWrite(t *testing.T) {
 	t.Parallel()
 	for name, guard := range map[string]func(*Options){

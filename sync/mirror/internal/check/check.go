@@ -107,6 +107,7 @@ func (j *Job) onPresentFiles(ctx context.Context, view sandbox.Spec) (trigger.Re
 		present.Paths = slices.DeleteFunc(slices.Clone(j.Paths), func(path string) bool { return isNew[path] })
 	}
 	view.Put, view.Gone = nil, nil
+	view.ReadOnly = true // a changed file is a mount point, which `sed -i` cannot replace: such a check must fail here too
 	return present.inView(ctx, view)
 }
 

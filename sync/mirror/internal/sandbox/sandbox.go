@@ -46,6 +46,8 @@ type Spec struct {
 	// Hide asks for an overlay that hides Next, for a change that needs none. It requires Outside. A check that writes below Dir then
 	// fails with ExitFailed, because it could otherwise rely on its writes.
 	Hide bool `json:"hide,omitempty"`
+	// ReadOnly refuses writes below StagedOutside. It requires Temps.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // StagedOutside returns where the staged files are shown, see Spec.Outside.
@@ -62,7 +64,7 @@ func (v *Spec) NeedsOverlay() bool {
 }
 
 // WasSoughtOutside reports whether a process outside the view has looked for the files of Temps at StagedOutside. The access time of
-// that link tells, unless the file system keeps none.
+// that link tells, unless the process has it on a mount that keeps none or is read-only.
 func (v *Spec) WasSoughtOutside() bool {
 	var link unix.Stat_t
 	return v.Temps != nil && unix.Lstat(v.StagedOutside(), &link) == nil && link.Atim != link.Mtim
@@ -174,12 +176,23 @@ func readSpec(r io.Reader) (v Spec) {
 	return v
 }
 
-// mount makes the mounts. It names only entries of open directories, so that no link leads out of them. It returns the upper layer of
-// the overlay; nil without one.
+// mount makes the mounts. It returns the upper layer of the overlay over Dir; nil without one.
 func (v *Spec) mount() (upper *os.Root) {
 	dir := v.openDir()
+	switch {
+	case v.Temps != nil:
+		v.showCopy(dir)
+	case v.Outside != "":
+		v.makeOutside(v.Dir + "/" + v.Next)
+		bind(dir, v.Next, mustValue(os.OpenRoot(v.Outside)), layout.Name(v.StagedOutside()))
+	}
+	return v.show(dir, v.Hide || v.renames(dir))
+}
+
+// show makes Dir look as it does after the change. It names only entries of open directories, so that no link leads out of them.
+func (v *Spec) show(dir *os.Root, inOverlay bool) (upper *os.Root) {
 	next := mustValue(dir.OpenRoot(v.Next))
-	if v.Hide || v.renames(dir) {
+	if inOverlay {
 		upper = v.overlay(dir, next)
 		dir = v.openDir()
 	}
@@ -198,8 +211,8 @@ func (v *Spec) mount() (upper *os.Root) {
 			showStaged(path, next, dir)
 		}
 	}
-	if v.Outside != "" {
-		v.moveStage(next, dir)
+	if _, err := dir.Lstat(v.Next); err == nil && v.Outside != "" {
+		cover(dir, v.Next)
 	}
 	return upper
 }
@@ -218,26 +231,25 @@ func (v *Spec) showGeneration(next, dir *os.Root) {
 	}
 }
 
-// moveStage covers the staging directory, and shows all files after the change at StagedOutside.
+// showCopy shows the change a second time at StagedOutside. An overlay keeps what a check builds there away from the live files.
 //
-// The check may pass that name to a daemon, which sees none of the mounts. So on disk it is a link to the staged files. If these lack
-// their real names, the link leads to itself: Docker would make an empty directory at a free name, which many checks pass.
-func (v *Spec) moveStage(next, dir *os.Root) {
-	name := layout.Name(v.StagedOutside())
-	if v.Temps == nil {
-		v.makeOutside(v.Dir + "/" + v.Next)
-		bind(next, ".", mustValue(os.OpenRoot(v.Outside)), name)
-	}
-	if _, err := dir.Lstat(v.Next); err == nil {
-		cover(dir, v.Next)
-	}
-	if v.Temps != nil {
-		v.makeOutside(name)
-		bindReadOnly(dir, v.StagedOutside()) // what a check builds there must not land among the live files
+// The link for other processes leads into this view. A daemon that may not enter it gets an error. One that resolves links itself, as
+// Docker does, finds a loop; at a free name Docker would make an empty directory, which many checks pass.
+func (v *Spec) showCopy(dir *os.Root) {
+	second := *v
+	second.Dir = v.StagedOutside()
+	v.makeOutside("/proc/" + mustValue(os.Readlink("/proc/self")) + "/root" + second.Dir)
+	f := mustValue(dir.Open("."))
+	attach(second.Dir, fdPath(f), second.Dir, "", unix.MS_BIND|unix.MS_REC, "")
+	must(f.Close())
+	second.show(second.openDir(), true)
+	if v.ReadOnly {
+		attach(second.Dir, "", second.Dir, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
 	}
 }
 
-// makeOutside makes StagedOutside: an empty directory for the check, and a symbolic link for everybody else.
+// makeOutside makes StagedOutside: an empty directory for the check, and a symbolic link for everybody else. The check may pass that
+// name to a daemon, which sees none of the mounts.
 func (v *Spec) makeOutside(linkTo string) {
 	must(os.RemoveAll(v.Outside))
 	must(os.Mkdir(v.Outside, 0o700))
@@ -360,6 +372,9 @@ func (v *Spec) overlay(dir, next *os.Root) *os.Root {
 // which then check at the same time.
 func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
 	names := layout.NewSet(v.Next)
+	if !v.Hide && !v.renames(dir) { // only showCopy has an overlay, and a listing would count as the check's
+		return names
+	}
 	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
 		if layout.IsMarker(e.Name()) {
 			names[layout.NextDirOf(e.Name())] = true
@@ -416,17 +431,6 @@ func bind(from *os.Root, source string, to *os.Root, target string) {
 	a, b := mustValue(from.OpenFile(source, unix.O_PATH, 0)), mustValue(to.OpenFile(target, unix.O_PATH, 0))
 	attach(target, fdPath(a), fdPath(b), "", unix.MS_BIND, "")
 	must(errors.Join(a.Close(), b.Close()))
-}
-
-// bindReadOnly shows a directory at a second place, with the mounts below it.
-func bindReadOnly(dir *os.Root, target string) {
-	f := mustValue(dir.Open("."))
-	attach(target, fdPath(f), target, "", unix.MS_BIND|unix.MS_REC, "")
-	must(f.Close())
-	var mounted unix.Statfs_t
-	must(unix.Statfs(target, &mounted))
-	locked := uintptr(mounted.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC) // a user namespace may not drop these
-	attach(target, "", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|locked, "")
 }
 
 // attach mounts something. Errors call it by a name.
