@@ -1,13 +1,10 @@
 package writer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,24 +18,6 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/internal/ioerr"
 )
-
-// shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
-type shown struct {
-	sum     [sha256.Size]byte
-	mode    uint32
-	version string
-	passing bool // it will expire, or a newer version is on its way: even the same content has to be written
-}
-
-// shownBy describes an entry, which has its value unless that is large.
-func shownBy(e *apiv1.Entry) shown {
-	s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
-	s.passing = e.GetExpires() != nil || e.GetOutdated()
-	if e.GetLarge() {
-		copy(s.sum[:], e.GetLargeId())
-	}
-	return s
-}
 
 // ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.
 type ImportOptions struct {
@@ -81,12 +60,6 @@ type Importer struct {
 	intent    intent    // only with --wait
 	unwritten unwritten // only with --diff
 	sheltered bool      // a value came from a private place, so those that --diff shows as deleted may have, too
-}
-
-// incoming is a value of the input.
-type incoming struct {
-	*convert.Value
-	content []byte
 }
 
 // importReport counts what an import did.
@@ -164,29 +137,6 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	return i.writer.ExpectListed(ctx, deleted, func(e *apiv1.Entry) bool { return i.covers(e.GetPath()) })
 }
 
-// ask returns what the store shows of paths. Changes of them that were collected are written first.
-func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, error) {
-	have := make(map[string]shown, len(paths))
-	for _, path := range paths {
-		have[path] = shown{}
-	}
-	for _, op := range i.writer.ops {
-		if _, again := have[op.GetPut().GetPath()]; again {
-			if err := i.writer.Flush(ctx); err != nil {
-				return nil, err
-			}
-			break
-		}
-	}
-	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
-	cursor, err := i.env.Agent().Entries(ctx, request, func(e *apiv1.Entry) error {
-		have[e.GetPath()] = shownBy(e)
-		return nil
-	})
-	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
-	return have, err
-}
-
 // take imports one value.
 func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if err := ctx.Err(); err != nil {
@@ -249,93 +199,6 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 	return has
 }
 
-// after sets the mode of a put to a path that shows old, and returns what the path shows afterwards.
-func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
-	put.Mode = modeFor(v, old.mode)
-	next := shown{sum: sum, mode: old.mode, version: old.version}
-	if put.Mode != nil {
-		next.mode = put.GetMode()
-	}
-	if v.Chosen && next.mode == 0 {
-		put.Mode = nil
-		put.DefaultMode = true
-	}
-	return next
-}
-
-// modeOf returns the mode that a put gives its path, 0 for none. With nil the path keeps its mode.
-func modeOf(put *apiv1.PutRequest) *uint32 {
-	if put.GetDefaultMode() {
-		return new(uint32(0))
-	}
-	return put.Mode
-}
-
-// keep counts a value that the store has already.
-func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown) {
-	i.report.Unchanged++
-	i.modes.addUnchanged(put.GetPath(), v, old.mode)
-	i.writer.Expect(put.GetPath(), old.version)
-	i.intend(put, old.sum)
-}
-
-// put takes a value, which is written unless the store has the same content and mode.
-func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error {
-	small, large, err := ReadValue(v.Content)
-	if err != nil {
-		return i.unreadable(path, v, err)
-	}
-	i.empty = false
-	i.census.add(path)
-	if large != nil {
-		return i.putLarge(ctx, path, v, large)
-	}
-	i.waits[path] = incoming{v, small}
-	i.bytes += len(small)
-	if len(i.waits) == maxBatchPaths || i.bytes > maxBatchBytes {
-		return i.compareBatch(ctx)
-	}
-	return nil
-}
-
-// compareBatch compares the values that wait, and collects those that differ for the next write.
-func (i *Importer) compareBatch(ctx context.Context) error {
-	if len(i.waits) == 0 {
-		return nil
-	}
-	paths := slices.Sorted(maps.Keys(i.waits))
-	have, err := i.ask(ctx, paths)
-	if err != nil {
-		return err
-	}
-	for _, path := range paths {
-		v, old := i.waits[path], have[path]
-		put := &apiv1.PutRequest{Path: path, Value: v.content}
-		next := after(put, v.Value, old, sha256.Sum256(v.content))
-		if next == old {
-			i.keep(put, v.Value, old)
-			continue
-		}
-		if err := i.sendPending(ctx, false); err != nil {
-			return err
-		}
-		i.report.Written++
-		i.noteMode(path, v.Value, old, next.mode, len(v.content) == 0)
-		i.intend(put, next.sum)
-		if i.Diff {
-			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))
-		} else {
-			err = i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0])
-		}
-		if err != nil {
-			return err
-		}
-	}
-	i.bytes = 0
-	clear(i.waits)
-	return nil
-}
-
 // link imports a file of an archive whose content came before under another name. The store has it by now.
 func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
 	target := record.Join(i.prefix, v.Link)
@@ -375,83 +238,6 @@ func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
 		return err
 	}
 	return i.skip(path, v.Name, ioerr.Reason(err))
-}
-
-// covers reports whether an import can replace a path. What stands at the prefix itself is no file below DIR.
-func (i *Importer) covers(path string) bool {
-	name := record.Relative(i.prefix, path)
-	return name != "" && i.filter.Takes(name)
-}
-
-// below calls fn for the paths of the store that an import can replace. Before that it calls judge, unless that is nil, with what the
-// list lacks.
-func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
-	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
-	if judge != nil {
-		request = i.checkedNames()
-	}
-	cursor, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
-		if i.covers(e.GetPath()) {
-			fn(e.GetPath())
-		}
-		return nil
-	})
-	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
-	return err
-}
-
-// checkedNames returns a request for the names below the prefix, and for the gaps that the patterns may select.
-func (i *Importer) checkedNames() *apiv1.ListRequest {
-	within := scopeOf(i.prefix, i.filter)
-	return &apiv1.ListRequest{Prefix: i.prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckOnly: within.only, CheckExcept: within.except}
-}
-
-// gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped.
-func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths []string, err error) {
-	if c.kept == len(c.stored) {
-		return nil, nil
-	}
-	err = i.below(ctx, nil, func(path string) {
-		if c.lacks(path) && !record.AnyCovers(skipped, path) {
-			paths = append(paths, path)
-		}
-	})
-	return paths, err
-}
-
-// deleteRest deletes the paths that are gone.
-func (i *Importer) deleteRest(ctx context.Context) error {
-	gone, err := i.gone(ctx, &i.census, i.skipped)
-	if err == nil && len(gone) > 0 {
-		err = i.sendPending(ctx, false)
-		gone = slices.DeleteFunc(gone, func(path string) bool { return record.AnyCovers(i.skipped, path) }) // the agent may have refused it
-	}
-	if err != nil {
-		return err
-	}
-	if i.empty && len(gone) > 0 && i.stream {
-		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
-			WithHint("to delete them, use `syncagent rm -r PREFIX`")
-	}
-	if i.empty && len(gone) > 0 && !i.Yes && !i.DryRun {
-		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
-			WithHint("to delete them, add -y")
-	}
-	if err := i.checkGone(gone); err != nil {
-		return err
-	}
-	for _, path := range gone {
-		i.report.Deleted++
-		if i.Diff {
-			err = i.Printer(i.env).Hiding(i.sheltered).Delete(ctx, path)
-		} else {
-			err = i.writer.Change(ctx, "delete", path, 0, DeleteOp(path))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // skip reports a file that is left out. --delete keeps its path and everything below it. A rollout may leave nothing out.
@@ -502,12 +288,6 @@ func (i *Importer) noteRemarks() {
 	for remark, names := range i.remarks {
 		i.env.Note("left out %d %s, first %s", len(names), remark, names[0])
 	}
-}
-
-// hashOf returns what an import remembers of a path.
-func hashOf(path string) [16]byte {
-	sum := sha256.Sum256([]byte(path))
-	return [16]byte(sum[:16])
 }
 
 // checkWritable returns an error if a user cannot write path.
