@@ -21,6 +21,10 @@ const FilesHeader = "Syncagent-Files"
 // without storing anything, and another agent may serve it. It is no field because older agents would refuse that.
 const WholeHeader = "Syncagent-Whole"
 
+// SendOnHeader takes the place of WholeHeader in the answer to an unsigned write. After WholeHeader, clients before 0.5.0 would treat the
+// write as a read: they would repeat it on a third agent if their connection to the second one broke.
+const SendOnHeader = "Syncagent-Send-On"
+
 // The values of WholeHeader.
 const (
 	WholeRights = "rights" // fail if the agent has fewer rights below the prefix, or does not get the writes of other hosts

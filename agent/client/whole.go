@@ -120,7 +120,9 @@ func demanding(r *http.Request, whole string) *http.Request {
 
 func isWatch(r *http.Request) bool { return r.URL.Path == apiv1connect.KVWatchProcedure }
 
-func sendsOn(answer *http.Response) bool { return answer.Header.Get(api.WholeHeader) != "" }
+func sendsOn(answer *http.Response) bool {
+	return answer.Header.Get(api.WholeHeader) != "" || answer.Header.Get(api.SendOnHeader) != ""
+}
 
 func serves(answer *http.Response) bool {
 	return !sendsOn(answer) && answer.StatusCode != http.StatusServiceUnavailable
