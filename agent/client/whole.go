@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -32,6 +33,10 @@ func (t *wholeAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 	if len(t.all) == 1 {
 		return t.failover.RoundTrip(demanding(r, api.WholeValues))
 	}
+	r, err := withOwnBody(r)
+	if err != nil {
+		return nil, err
+	}
 	demand := api.WholeRights
 	if next := t.nextSearch.Load(); next != nil && time.Now().Before(*next) && !isWatch(r) {
 		demand = api.WholeValues
@@ -49,6 +54,20 @@ func (t *wholeAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	discard(refusal)
 	return answer, err
+}
+
+// withOwnBody returns a request whose GetBody makes independent readers. Connect rewinds its only one, from which the transport of an
+// earlier try may still read, and withdraws it once the call is answered.
+func withOwnBody(r *http.Request) (*http.Request, error) {
+	if r.Body == nil || r.Body == http.NoBody || r.GetBody == nil {
+		return r, nil
+	}
+	defer r.Body.Close() //nolint:errcheck // read only
+	message, err := io.ReadAll(r.Body)
+	own := r.WithContext(r.Context())
+	own.Body = io.NopCloser(bytes.NewReader(message))
+	own.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(message)), nil }
+	return own, err
 }
 
 // search sends a read to the best agent. If none serves it, the result is the first refusal of api.WholeValues, or else the error of

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -32,6 +34,37 @@ func TestWriteThatWasSentOnIsNotRepeatedAfterABreak(t *testing.T) {
 		Target{Address: serve(t, third.handler())})
 	if _, err := c.Put(t.Context(), "/x", nil); !errors.Is(err, ErrUnreachable) || len(third.state) > 0 {
 		t.Errorf("the put returns %v, and the third agent has %v", err, third.state)
+	}
+}
+
+// hookedTransport calls a function before each request.
+type hookedTransport struct {
+	http.RoundTripper
+	before func(*http.Request)
+}
+
+func (h hookedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.before(r)
+	return h.RoundTripper.RoundTrip(r)
+}
+
+func (h hookedTransport) CloseIdleConnections() {
+	(&http.Client{Transport: h.RoundTripper}).CloseIdleConnections()
+}
+
+// A transport may still look for the end of a body when it has returned the answer.
+func TestLateReadTakesNothingFromARepeatedWrite(t *testing.T) {
+	next := newFakeAgent()
+	c := dial(t, Target{Address: serve(t, http.HandlerFunc(fillingUp))}, Target{Address: serve(t, next.handler())})
+	var first io.Reader
+	c.from.all[0].transport = hookedTransport{c.from.all[0].transport, func(r *http.Request) {
+		first = r.Body
+		message, _ := io.ReadAll(first)
+		r.Body = io.NopCloser(bytes.NewReader(message))
+	}}
+	c.from.all[1].transport = hookedTransport{c.from.all[1].transport, func(*http.Request) { _, _ = io.ReadAll(first) }}
+	if _, err := c.Put(t.Context(), "/x", nil); err != nil || len(next.state) != 1 {
+		t.Errorf("the put returns %v, and the next agent has %v", err, next.state)
 	}
 }
 

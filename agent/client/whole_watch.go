@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -23,12 +22,7 @@ var errBetterAgent = &api.Error{Code: api.CodeBusy, Message: "another agent can 
 // watchUntilBetter is try for such a watch. The call or the body of its answer fails with errBetterAgent when the client has moved.
 func (t *wholeAnswers) watchUntilBetter(agent int64, r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	// Connect withdraws the message of a request once that is answered.
-	probe, err := withOwnBody(demanding(r, api.WholeRights))
-	if err != nil {
-		cancel(nil)
-		return nil, err
-	}
+	probe := demanding(r, api.WholeRights)
 	go func() {
 		n := int64(len(t.all))
 		for step := int64(0); pause.For(ctx, betterEvery); step = (step + 1) % (n - 1) {
@@ -47,17 +41,6 @@ func (t *wholeAnswers) watchUntilBetter(agent int64, r *http.Request) (*http.Res
 	body.inner = answer.Body
 	answer.Body = body
 	return answer, nil
-}
-
-// withOwnBody makes the GetBody of a request independent of its sender.
-func withOwnBody(r *http.Request) (*http.Request, error) {
-	body, err := r.GetBody()
-	if err != nil {
-		return nil, err
-	}
-	message, err := io.ReadAll(body)
-	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(message)), nil }
-	return r, err
 }
 
 // hasEvents reports whether an agent answers a watch with a message.
