@@ -135,7 +135,7 @@ var (
 	belowAPI      = []string{"socket", "socket_mode", "socket_group", "http", "tls"}
 )
 
-const wherePolicyGoes = "lines such as `web1 /certs write` belong in the policy, which is not a setting; remove them here, start the agent, " +
+const wherePolicyGoes = "lines such as `@hosts /certs write` belong in the policy, which is not a setting; remove them here, start the agent, " +
 	"run `syncagent acl show > policy.txt`, add them to that file, and run `syncagent acl apply policy.txt`"
 
 // policyKeyAbove returns the key at the top of the file below which a token stands, if that key is meant for the policy; otherwise nil.

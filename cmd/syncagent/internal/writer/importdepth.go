@@ -23,6 +23,7 @@ import (
 type shift struct {
 	dir   string // leading directories
 	added bool   // the input has them, and the store does not; otherwise the reverse
+	twice bool   // most of the files are stored at both depths, so names cannot tell which one is right
 }
 
 // census relates the names of an input to the paths that --delete covers.
@@ -80,6 +81,7 @@ func (c *census) findShift(gone []string) (*shift, error) {
 	best := slices.MinFunc(found, func(a, b shift) int {
 		return cmp.Or(matches[b].names-matches[a].names, len(a.dir)-len(b.dir), strings.Compare(a.dir, b.dir))
 	})
+	best.twice = 2*matches[best].copies > len(gone)
 	return &best, nil
 }
 
@@ -174,7 +176,7 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 	if s == nil {
 		return err
 	}
-	return Unchanged(i.shiftError(*s, len(gone)))
+	return Unchanged(i.shiftError(*s, gone))
 }
 
 // checkGone judges the paths that --delete is about to delete.
@@ -184,12 +186,12 @@ func (i *Importer) checkGone(gone []string) error {
 	case err != nil:
 		return err
 	case s != nil && i.refusesShift():
-		e := i.shiftError(*s, len(gone))
+		e := i.shiftError(*s, gone)
 		e.Message += "; nothing was deleted"
 		return e
 	case s != nil:
 		i.bar.Clear()
-		i.env.Warn("%s", i.shiftError(*s, len(gone)).Message)
+		i.env.Warn("%s", i.shiftError(*s, gone).Message)
 	case len(gone) > 1 && i.census.kept == 0:
 		i.bar.Clear()
 		i.env.Warn("the input has none of the existing paths below %s, so --delete removes %d, first %s", i.prefix, len(gone), gone[0])
@@ -197,9 +199,13 @@ func (i *Importer) checkGone(gone []string) error {
 	return nil
 }
 
-func (i *Importer) shiftError(s shift, gone int) *api.Error {
-	return api.Errorf("held", "--delete would remove %d paths below %s, and the input has most of them at another depth: you probably meant %s",
-		gone, i.prefix, i.meant(s)).WithHint("if you do want these paths removed, add -y")
+func (i *Importer) shiftError(s shift, gone []string) *api.Error {
+	why := "and the input has most of them at another depth:"
+	if s.twice {
+		why = fmt.Sprintf("first %s, and keep paths of the same names at another depth: if those came from a wrong import,", gone[0])
+	}
+	return api.Errorf("held", "--delete would remove %d paths below %s, %s you probably meant %s", len(gone), i.prefix, why, i.meant(s)).
+		WithHint("if you do want these %d paths removed, add -y", len(gone))
 }
 
 // meant describes the argument with which the input would fit the store.

@@ -10,12 +10,12 @@ func TestFindShift(t *testing.T) {
 		name, stored, input string
 		want                shift
 	}{
-		{"too high", "a b", "README s/a s/b", shift{"s", true}},
-		{"two too high", "a d/b", "r/s/a r/s/d/b", shift{"r/s", true}},
-		{"too low", "s/a s/b c", "a b", shift{"s", false}},
-		{"a shared name", "README a b", "README s/README s/a s/b", shift{"s", true}},
-		{"stored copies", "a b s/a s/b", "s/a s/b", shift{"s", true}},
-		{"the better of two", "a b c", "s/a s/b dist/a dist/b dist/c", shift{"dist", true}},
+		{"too high", "a b", "README s/a s/b", shift{dir: "s", added: true}},
+		{"two too high", "a d/b", "r/s/a r/s/d/b", shift{dir: "r/s", added: true}},
+		{"too low", "s/a s/b c", "a b", shift{dir: "s"}},
+		{"a shared name", "README a b", "README s/README s/a s/b", shift{dir: "s", added: true}},
+		{"stored copies", "a b s/a s/b", "s/a s/b", shift{dir: "s", added: true, twice: true}},
+		{"the better of two", "a b c", "s/a s/b dist/a dist/b dist/c", shift{dir: "dist", added: true}},
 		{"one path", "a", "s/a", shift{}},
 		{"half of the prefix", "a b c d", "s/a s/b c d", shift{}},
 		{"half of those that go", "a b c d", "s/a s/b", shift{}},
