@@ -17,7 +17,7 @@ const (
 	rushRest     = 80 * time.Millisecond // for each member, see rest
 	rushRestMost = 20 * time.Second      // below rushLullMost, or a host that learns of joins only by syncs would leave the rush
 
-	// The longer a rush goes on, the slower the bootstrap hosts admit. So its window grows by its length, and its lull to a part of that.
+	// Bootstrap hosts admit more slowly as a rush goes on, so the window and the lull grow with its length.
 	rushLongest   = 2 * time.Minute
 	rushLullPart  = 4
 	rushLullShort = 8 * time.Second // at most, after a short rush
