@@ -232,7 +232,9 @@ func TestCloseWhenSpaceHasReturned(t *testing.T) {
 // TestMergesAreAnnounced holds that badger still says when it is about to make a table of a merge.
 func TestMergesAreAnnounced(t *testing.T) {
 	log := &announced{}
-	db, err := badger.Open(badger.DefaultOptions(t.TempDir()).WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithNumCompactors(0).WithLogger(log))
+	options := badger.DefaultOptions(t.TempDir()).WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithNumCompactors(0).WithLogger(log)
+	options.NumMemtables = 1 // the writes wait for a slow disk, so Flatten finds enough tables to merge
+	db, err := badger.Open(options)
 	if err != nil {
 		t.Fatal(err)
 	}
