@@ -17,7 +17,7 @@ const (
 	rushRest     = 80 * time.Millisecond // for each member, see rest
 	rushRestMost = 20 * time.Second      // below rushLullMost, or a host that learns of joins only by syncs would leave the rush
 
-	// Bootstrap hosts admit more slowly as a rush goes on, so the window and the lull grow with its length.
+	// In a long rush, the bootstrap hosts admit slowly. So a host counts joins over a longer time, and waits longer for the next one.
 	rushLongest   = 2 * time.Minute
 	rushLullPart  = 4
 	rushLullShort = 8 * time.Second // at most, after a short rush

@@ -42,7 +42,7 @@ func (r results) tables(n sizes) string {
 	alone(fmt.Sprintf("a whole `import --delete --wait all --for triggered` to %d hosts, one of %d files changed", n.few, siteFiles), ms("deploy"), "")
 	alone(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "")
 	alone("the same as an import", ms("import"), "")
-	alone("the same, a put that nobody waits for", ms("default"), "")
+	alone("one value, a put that nobody waits for", ms("default"), "")
 	compared("the same with `debounce` 1 ms, as in all rows below", "few")
 	compared("processor time of a host for it, without the command", "few processor")
 	compared(fmt.Sprintf("one value to %d hosts", n.many), "many")

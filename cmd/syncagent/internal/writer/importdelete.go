@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// covers reports whether an import can replace a path. It never replaces the value at the prefix itself.
+// covers reports whether an import can replace a path. The value at the prefix itself is never replaced.
 func (i *Importer) covers(path string) bool {
 	name := record.Relative(i.prefix, path)
 	return name != "" && i.filter.Takes(name)
