@@ -23,7 +23,7 @@ type Kind struct {
 // Kinds are all codes that there are. docs/alarms.md lists them with their meaning.
 var Kinds = func() (kinds []Kind) {
 	for _, k := range alarmcode.All() {
-		kinds = append(kinds, Kind{Code: k.Code, Means: k.Means, Hint: k.Hint, Restart: k.Ends == alarmcode.AtRestart})
+		kinds = append(kinds, Kind{Code: k.Code, Means: k.Description(), Hint: k.Hint, Restart: k.Ends == alarmcode.AtRestart})
 	}
 	return kinds
 }()

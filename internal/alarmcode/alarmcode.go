@@ -17,10 +17,19 @@ type Kind struct {
 	Ends    Ending
 	Spreads bool // one value or host can raise it on many hosts, so they share a page
 	OwnRule bool // configs/alerts.yml has a rule for it alone, with further conditions
-	Means   string
+	// Means must be true whatever the cause, because the status page shows it alone. Possible causes belong in Detail, which may be empty.
+	Means, Detail string
 	// Hint says what to do, and ByCause what to do about one of several causes, see package cause. Every caller sees both, so they name no path.
 	Hint    string
 	ByCause map[string]string
+}
+
+// Description returns the meaning with its detail.
+func (k Kind) Description() string {
+	if k.Detail == "" {
+		return k.Means
+	}
+	return k.Means + ". " + k.Detail
 }
 
 // Urgency says when an operator has to act. The zero value means the next working day.
@@ -69,6 +78,19 @@ func Hint(code, cause string) string {
 		}
 	}
 	return Of(code).Hint
+}
+
+// CauseOf is the inverse of Hint: hosts report the hint of an alarm, but not its cause. The result is empty for general advice, and for
+// advice that another release words differently.
+func CauseOf(hint string) string {
+	for _, k := range kinds {
+		for cause, advice := range k.ByCause {
+			if advice == hint {
+				return cause
+			}
+		}
+	}
+	return ""
 }
 
 // OfMirrorState returns the code that a mirror in a bad state raises.

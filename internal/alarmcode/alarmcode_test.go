@@ -25,6 +25,9 @@ func TestTable(t *testing.T) {
 			if Hint(k.Code, why) != advice {
 				t.Errorf("%s: another row has advice for the cause %s, too", k.Code, why)
 			}
+			if CauseOf(advice) != why || CauseOf(k.Hint) != "" {
+				t.Errorf("%s: the advice for %s does not identify that cause", k.Code, why)
+			}
 		}
 	}
 	if Hint(MirrorHeld, "of a later release") != Of(MirrorHeld).Hint || Hint(MirrorFailing, cause.Link) == Of(MirrorFailing).Hint {
@@ -47,7 +50,7 @@ func TestGeneratedManual(t *testing.T) {
 	var meanings, now, today strings.Builder
 	var urgencies []Urgency
 	for _, k := range kinds {
-		fmt.Fprintf(&meanings, "| `%s` | %s |\n", k.Code, k.Means)
+		fmt.Fprintf(&meanings, "| `%s` | %s |\n", k.Code, k.Description())
 		if k.Urgency == (Urgency{}) || slices.Contains(urgencies, k.Urgency) {
 			continue
 		}

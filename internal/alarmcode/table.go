@@ -9,10 +9,10 @@ var (
 	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
 	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
 	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](oncall.md#a-host-is-stolen)"}
-	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has it until it is admitted"}
+	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has this alarm until it is admitted"}
 	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
-	checkDisk     = Urgency{Text: "today: check the disk of that host. It fetches what the others have"}
-	lastCopy      = Urgency{Text: "today: start a reader, or the host erases what may be the last copy after seven days"}
+	checkDisk     = Urgency{Text: "today: check the disk of that host. The host fetches what it can from the others"}
+	lastCopy      = Urgency{Text: "today: start a host that may read the values. After seven days, this host erases what may be the last copy"}
 )
 
 // The codes of all alarms, in the order of the manual.
@@ -27,8 +27,9 @@ var (
 		},
 	})
 	NoMember = define(Kind{
-		Code:  "no-member",
-		Means: "the policy in force does not let this host replicate",
+		Code:   "no-member",
+		Means:  "the current policy does not allow this host to replicate",
+		Detail: "Possible causes: its key was revoked or retired, or the policy does not list it",
 		Hint: "if that is a mistake: syncagent acl admit NAME on the host with the admin key; if its key was revoked, join again with " +
 			"a new identity (`--dir`)",
 		ByCause: map[string]string{
@@ -46,38 +47,40 @@ var (
 	})
 	PolicyTwins = define(Kind{
 		Code:  "policy-twins",
-		Means: "the policy was changed in two places at once, and the one in force lacks the changes of the other",
+		Means: "the policy was changed in two places at once, and the current policy lacks one of the changes",
 		Hint: "syncagent acl log lists the missing changes; add those that you want to the output of syncagent acl show, then " +
 			"syncagent acl apply FILE --merge",
 	})
 	RivalHandover = define(Kind{
 		Code: "rival-handover", Ends: AtRestart,
-		Means: "the same admin keys have handed the network over twice, to different keys; one of the two may be a thief's",
+		Means:  "the same admin keys have handed the network over twice, to different keys",
+		Detail: "One of the handovers may have been made by an attacker",
 		Hint: "on every host: write the right keys into `admins`, and restart the agent; syncagent acl handover, without arguments, " +
 			"shows whom each host trusts",
 	})
 	RevocationLost = define(Kind{
 		Code: "revocation-lost", Urgency: readsAgain, Spreads: true,
-		Means: "a change of the admin keys has voided a policy that was not merged, so hosts that it revoked or retired are members " +
-			"again, and versions that it kept are void",
+		Means:  "a change of the admin keys has voided a policy that was not merged",
+		Detail: "The hosts that this policy revoked or retired are members again, and the versions that it kept are void",
 		Hint: "on this host, syncagent acl log lists its lines; repeat them with syncagent acl revoke or acl retire; if they are a " +
 			"thief's, apply the output of syncagent acl show with --merge",
 	})
 	PolicyDiffers = define(Kind{
 		Code:  "policy-differs",
-		Means: "a connected peer has had another policy for more than 30 seconds",
+		Means: "a connected peer has had a different policy for more than 30 seconds",
 		Hint: "one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a " +
 			"peer not taken\" in their logs",
 	})
 	Refused = define(Kind{
-		Code:  "refused",
-		Means: "other hosts refuse this one, although it showed them its policy; they may not know the admin who signed it",
+		Code:   "refused",
+		Means:  "other hosts refuse this host, although it has sent them its policy",
+		Detail: "They may not know the admin key that signed the policy",
 		Hint: "on the host that refuses: syncagent join TOKEN --peer HOST:PORT, with the token that syncagent token prints here, and " +
 			"an address of this host; compare `admins` in both configurations; upgrade that host if it runs an older version",
 	})
 	PeerUnknown = define(Kind{
 		Code:  "peer-unknown",
-		Means: "this host is connected only to hosts that it cannot take for members, so it gets no values",
+		Means: "this host receives no values, because it cannot verify that any connected host is a member",
 		Hint: "name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or upgrade the connected hosts if " +
 			"they run an older version",
 	})
@@ -95,36 +98,40 @@ var (
 	})
 	BadReload = define(Kind{
 		Code:  "bad-reload",
-		Means: "the configuration has an error; the old settings stay in force",
+		Means: "the configuration has an error, so the agent keeps its old settings",
 		Hint:  "correct what the message names, then run syncagent reload; syncagent config check lists all errors",
 	})
 	TLSFiles = define(Kind{
-		Code:  "tls-files",
-		Means: "the new TLS files of the API are invalid or cannot be read; the old ones stay in use",
-		Hint:  "replace them (syncagent cert server --renew --dir DIR); valid files are used without a restart",
+		Code:   "tls-files",
+		Means:  "the API cannot use its new TLS files, and keeps the old ones",
+		Detail: "Possible causes: the files are invalid, or the agent cannot read them",
+		Hint:   "replace them (syncagent cert server --renew --dir DIR); valid files are used without a restart",
 	})
 	TLSEnds = define(Kind{
-		Code:  "tls-ends",
-		Means: "a certificate of the API over TLS, or of one of its clients, expires within two weeks, or has expired",
+		Code:   "tls-ends",
+		Means:  "a TLS certificate for API access needs renewal",
+		Detail: "The certificate of the API or of one of its clients has expired, or expires within two weeks",
 		Hint: "make a new one (syncagent cert server --renew --dir DIR; for `client_ca`: syncagent cert ca); the agent uses it without " +
 			"a restart. For a client: syncagent cert client NAME --renew, then restart the client",
 	})
 	CertificateEnds = define(Kind{
 		Code: "certificate-ends", Urgency: lastDay, Spreads: true, OwnRule: true,
-		Means: "a certificate in files of this host has expired or expires soon: within two weeks, or in the last quarter of a lifetime " +
-			"below 56 days",
+		Means:  "a certificate in this host's files needs renewal",
+		Detail: "It has expired, or expires within two weeks. If its lifetime is below 56 days, the alarm starts in the last quarter of that time",
 		Hint: "find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a " +
 			"log",
 	})
 	CertificateFaulty = define(Kind{
 		Code: "certificate-faulty", Urgency: filesNeeded, Spreads: true,
-		Means: "servers cannot use a certificate in files of this host: it or its key is damaged or was replaced by something else, the " +
-			"two do not match, or its chain is broken",
+		Means: "a certificate in this host's files is unusable",
+		Detail: "Possible causes: the certificate or its key is damaged or was replaced by something else, the two do not match, or the chain is " +
+			"broken",
 		Hint: "import the certificate and its key again, in one write: syncagent import DIR PREFIX",
 	})
 	CertificateNames = define(Kind{
 		Code: "certificate-names", Urgency: filesNeeded, Spreads: true,
-		Means: "a certificate in files of this host was replaced by one that lacks some of its names; the alarm lasts for three days",
+		Means:  "a certificate in this host's files was replaced by one that lacks some of its names",
+		Detail: "The alarm lasts for three days",
 		Hint: "put the right certificate and its key back: `syncagent history PATH` shows when and by whom they were replaced. To " +
 			"accept the new one, put it once more",
 	})
@@ -135,24 +142,29 @@ var (
 	})
 	Isolated = define(Kind{
 		Code: "isolated", Urgency: oldFiles, OwnRule: true,
-		Means: "this host has reached no other member for five minutes: it reads, writes and mirrors with what it has",
+		Means:  "this host has not reached any other member for five minutes",
+		Detail: "Reads, writes and mirrors continue with its local data",
 		Hint: "syncagent doctor there names the addresses that do not answer; if the other hosts are gone for good: syncagent acl " +
 			"retire NAME",
 	})
 	SyncStalled = define(Kind{
 		Code: "sync-stalled", Urgency: oldFiles,
-		Means: "this host lacks blocks or values, and nothing of them has arrived for 30 seconds, or its syncs keep ending before they store anything",
+		Means: "replication to this host is stuck",
+		Detail: "Possible causes: none of the missing blocks or values has arrived for 30 seconds, or its syncs keep ending before they store " +
+			"anything",
 		Hint: "syncagent hosts shows whether the host that has them is away; syncagent doctor on this host finds a network that drops " +
 			"large packets",
 	})
 	OldVersion = define(Kind{
 		Code: "old-version", Urgency: refusesWrites,
-		Means: "the policy requires a block format that this version does not support: this host writes nothing",
+		Means: "this host refuses writes, because the policy requires a block format that its version does not support",
 		Hint:  "install the version of syncagent that the other hosts run",
 	})
 	DiskFull = define(Kind{
 		Code: "disk-full", Urgency: refusesWrites,
-		Means: "less than store.min_free is left: the agent refuses puts and large values, and below half of it all data from other agents",
+		Means: "the agent cannot store more data in data_dir",
+		Detail: "Possible causes: the disk is full, it has no free inodes, or a quota, permission or limit prevents new files. With less than " +
+			"store.min_free left, the agent refuses puts and large values. Below half of that, it refuses all data from other hosts",
 		Hint: "free space on the disk of data_dir, or lower store.min_free; if data_dir is large, syncagent history / shows who writes " +
 			"much, and syncagent doctor --scrub, followed by a restart of the agent, frees the space of replaced values",
 	})
@@ -164,14 +176,15 @@ var (
 	})
 	DiskHangs = define(Kind{
 		Code: "disk-hangs", Urgency: refusesWrites,
-		Means: "the disk of data_dir has not finished a write for more than ten seconds: writes wait, and only data in memory can be " +
-			"read",
-		Hint: "check the disk and the kernel's log (dmesg); writes continue when the disk answers",
+		Means:  "the disk of data_dir has not finished a write for more than ten seconds",
+		Detail: "Writes wait, and only data in memory can be read",
+		Hint:   "check the disk and the kernel's log (dmesg); writes continue when the disk answers",
 	})
 	ClockOff = define(Kind{
 		Code: "clock-off", Urgency: refusesWrites,
-		Means: "the clock of this host or of its agent differs from that of other hosts by more than five minutes: writes are refused, " +
-			"unless the message says that they continue",
+		Means: "the clock skew between this host and others exceeds five minutes",
+		Detail: "Possible causes: a system clock is wrong, or the agent's own clock is ahead. The message says whether writes are refused or " +
+			"continue",
 		Hint: "fix the time service of this host; if the agent's clock is still ahead afterwards, run syncagent doctor --reset-clock",
 		ByCause: map[string]string{
 			cause.WrongClock: "compare the clocks of the hosts (date -u), and fix the time service where it is wrong",
@@ -190,44 +203,46 @@ var (
 	})
 	ValueLost = define(Kind{
 		Code: "value-lost", Urgency: checkDisk,
-		Means: "a value, or a part of it, is damaged or missing here, and no other agent has sent it: the value cannot be read",
+		Means:  "a value cannot be read on this host",
+		Detail: "All or part of it is damaged or missing, and no other host has sent a copy",
 		Hint: "start a host that may still have it, write or delete the value again, or export it from a backup (syncagent export " +
 			"--backup)",
 	})
 	StoreDamaged = define(Kind{
 		Code: "store-damaged", Urgency: checkDisk, Ends: AtRestart,
-		Means: "the store was damaged, and was rebuilt from all that is intact; the message says what was lost",
+		Means: "the store was damaged, and was rebuilt from the intact data; the message says what was lost",
 		Hint: "check the disk, and what the message names. The old store may hold the only copy of something: docs/recovery.md says " +
 			"when it is no longer needed",
 	})
 	ValueOrphaned = define(Kind{
-		Code: "value-orphaned",
-		Means: "this host shows values that the host which published them has dropped, so new hosts do not get them: they were deleted " +
-			"while this host was away, or a revoked key withdrew or replaced them",
-		Hint: "write the values that you need again, and delete the others; unless a revocation caused this, they go after a week",
+		Code:   "value-orphaned",
+		Means:  "this host still shows values that their publisher has dropped, so new hosts do not get them",
+		Detail: "Possible causes: they were deleted while this host was offline, or a revoked key withdrew or replaced them",
+		Hint:   "write the values that you need again, and delete the others; unless a revocation caused this, they go after a week",
 	})
 	WriteVoided = define(Kind{
 		Code:  "write-voided",
-		Means: "this host took writes before its first sync, and the policy of the network does not allow them: no host shows them",
+		Means: "this host accepted writes before its first sync that the policy does not allow, so no host shows them",
 		Hint:  "write or delete these paths on a host that may, or give this host the right; otherwise the alarm ends after a week",
 	})
 	ValueUndelivered = define(Kind{
 		Code: "value-undelivered", Urgency: lastCopy,
-		Means: "this host has lost the right to read some values, and no remaining reader has confirmed a copy: it keeps them hidden, " +
-			"and erases them seven days after the policy came",
+		Means:  "this host may have the last copy of values that it is no longer allowed to read",
+		Detail: "No remaining reader has confirmed a copy. The host hides the values, and erases them seven days after it received the policy",
 		Hint: "start a host that may read them (syncagent hosts shows which are away), or let another host read them; it fetches them " +
 			"from this one",
 	})
 	EntryLost = define(Kind{
 		Code: "entry-lost", Urgency: checkDisk, Ends: WithCauseOrRestart,
-		Means: "no host that answers has the newest value of a path, so this host stopped waiting for it: the path shows an older value " +
-			"or none. It is reported once: a restart ends the alarm",
-		Hint: "write the value again, start a host that may still have it, or export it from a backup (syncagent export --backup)",
+		Means:  "no reachable host has the newest value of a path, so this host has stopped waiting for it",
+		Detail: "The path shows an older value or none. The alarm is raised only once, so a restart ends it",
+		Hint:   "write the value again, start a host that may still have it, or export it from a backup (syncagent export --backup)",
 	})
 	Diverged = define(Kind{
 		Code: "diverged", Urgency: checkDisk,
-		Means: "a peer has different data, and nothing explains it: a disk is damaged, or the program has a bug",
-		Hint:  "run syncagent doctor PEER on both hosts, and syncagent doctor; report the bug with what they print",
+		Means:  "a peer has different data for no known reason",
+		Detail: "Possible causes: a damaged disk, or a bug in syncagent",
+		Hint:   "run syncagent doctor PEER on both hosts, and syncagent doctor; report the bug with what they print",
 	})
 	InvalidData = define(Kind{
 		Code: "invalid-data", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
@@ -236,19 +251,22 @@ var (
 	})
 	Fork = define(Kind{
 		Code: "fork", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
-		Means: "an agent signed two blocks with the same number: its store was rolled back, or two hosts use its identity",
-		Hint:  "check the host that the message names; nothing is lost: both blocks count",
+		Means:  "an agent signed two blocks with the same number",
+		Detail: "Possible causes: its store was rolled back, or two hosts use its identity",
+		Hint:   "check the host that the message names; nothing is lost: both blocks count",
 	})
 	Copied = define(Kind{
 		Code:  "copied",
-		Means: "this host is a copy, and has seen its original run with the same identity: it stays disconnected",
+		Means: "this host stays disconnected, because it appears to be a clone of a running host with the same identity",
 		Hint: "if this host replaces the other one, stop the agent there and run syncagent peers resume here; otherwise give it a new " +
 			"identity, or a test copy its own network: see /usr/share/doc/syncagent/docs/recovery.md",
 	})
 	IdentityReused = define(Kind{
 		Code: "identity-reused", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
-		Means: "another agent has a block of this agent that is missing in this store: the store was rolled back, or two hosts use this " +
-			"identity. With the subject `peers`: another member runs in two places; that alarm ends five minutes after the copy has stopped",
+		Means: "one identity was used with two different stores",
+		Detail: "Possible causes: this host's store was rolled back, or two hosts use its identity. In both cases a peer has a block that this " +
+			"agent signed but does not have. With the subject `peers`, another member runs in two places; that alarm ends five minutes after " +
+			"the copy has stopped",
 		Hint: "if the disk of this host was restored, restart the agent: it has its writes back from the others; if two hosts use the " +
 			"identity, stop one, remove its identity.key, and run syncagent join there again",
 		ByCause: map[string]string{
@@ -257,25 +275,27 @@ var (
 		},
 	})
 	APIBusy = define(Kind{
-		Code: "api-busy",
-		Means: "callers hold all requests or watches that the limits allow, so further ones are refused; only `syncagent status` on " +
-			"that host shows this",
-		Hint: "stop the program of the caller that the message names, or raise the limit",
+		Code:   "api-busy",
+		Means:  "the API is at one of its limits, and refuses further requests or watches",
+		Detail: "Only `syncagent status` on that host shows this alarm",
+		Hint:   "stop the program of the caller that the message names, or raise the limit",
 	})
 	TriggerFiles = define(Kind{
-		Code:  "trigger-files",
-		Means: "a file in triggers_dir is invalid or cannot be read; the other triggers run",
-		Hint:  "correct the files that the message names; the agent then reads them again",
+		Code:   "trigger-files",
+		Means:  "a file in triggers_dir cannot be used; the other triggers run",
+		Detail: "Possible causes: the file is invalid, or the agent cannot read it",
+		Hint:   "correct the files that the message names; the agent then reads them again",
 	})
 	TriggerFailed = define(Kind{
 		Code: "trigger-failed", Urgency: filesNeeded, Spreads: true,
-		Means: "a command that runs after a change failed; it is repeated at growing intervals, as often as `retries` allows",
-		Hint:  "syncagent status on that host shows the end of its output",
+		Means:  "a command that runs after a change has failed",
+		Detail: "It is retried with backoff, as often as `retries` allows",
+		Hint:   "syncagent status on that host shows the end of its output",
 	})
 	MirrorHalted = define(Kind{
 		Code: "mirror-halted", Urgency: filesNeeded,
-		Means: "the directory of a mirror was unmounted or replaced, or was removed or emptied while the mirror publishes it: " +
-			"nothing is written or removed",
+		Means:  "a mirror no longer recognizes its directory, so it writes and removes nothing",
+		Detail: "Possible causes: the directory was unmounted or replaced, or it was removed or emptied while the mirror publishes it",
 		Hint: "restore the directory; if it moved, set `dir` to the one in the message; to accept it as it is: syncagent mirror reset " +
 			"NAME",
 		ByCause: map[string]string{
@@ -287,9 +307,10 @@ var (
 	})
 	MirrorHeld = define(Kind{
 		Code: "mirror-held", Urgency: oldFiles,
-		Means: "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the " +
-			"policy no longer lets this host read them, another host stopped a change that spreads in waves, there is no room for " +
-			"one of its large files, or the check refuses to undo a local edit or to refill the directory",
+		Means: "a change is on hold until you repair or confirm it, and the files stay as they are",
+		Detail: "Possible causes: it would remove more files at once than max_delete allows; the policy no longer lets this host read them; " +
+			"another host stopped the change during its waves; the disk has no room for a large file; or the check refuses to undo a local " +
+			"edit or to refill the directory",
 		Hint: "repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or " +
 			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
 			"(--all-hosts: on every host)",
@@ -316,8 +337,9 @@ var (
 	})
 	MirrorIncomplete = define(Kind{
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
-		Means: "a check, command or probe has refused a change, a template cannot be rendered, or some paths cannot be written in the " +
-			"directory of a mirror",
+		Means: "some files of a mirror or template are not up to date",
+		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered; some paths cannot be written; or" +
+			" files were edited locally, and the mirror only reports drift",
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
@@ -332,20 +354,21 @@ var (
 		},
 	})
 	MirrorUnchecked = define(Kind{
-		Code: "mirror-unchecked",
-		Means: "the new files of a mirror or template could not be shown to its check, which ran on the old ones: " +
-			"`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
-		Hint: "set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED",
+		Code:   "mirror-unchecked",
+		Means:  "the check of a mirror or template could not see the new files, and ran on the old ones",
+		Detail: "`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
+		Hint:   "set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED",
 	})
 	Services = define(Kind{
-		Code: "services",
-		Means: "this host does not run all services of its groups, or cannot verify them: `services apply --wait` fails, and " +
-			"the waves of the services file do not count this host",
+		Code:  "services",
+		Means: "this host cannot confirm that it runs all services of its groups",
+		Detail: "Possible causes: a service does not run, or the host cannot verify the services. `services apply --wait` fails, and the waves of" +
+			" the services file do not count this host",
 		Hint: "fix what the message names; to give up a service that was made by hand: syncagent services remove NAME",
 	})
 	MirrorGone = define(Kind{
 		Code: "mirror-gone", Urgency: filesNeeded,
-		Means: "a mirror service or template service of this host (syncagent mirror or render --follow) no longer runs",
+		Means: "a mirror or template service of this host (syncagent mirror or render --follow) is no longer running",
 		Hint: "start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm " +
 			"NAME",
 	})
@@ -356,21 +379,22 @@ var (
 	})
 	MirrorCutOff = define(Kind{
 		Code: "mirror-cut-off", Urgency: oldFiles,
-		Means: "a template keeps values in a list after their expiry, because this host has heard from fewer than half of its members " +
-			"since: they may still be renewed",
+		Means:  "a template keeps expired values in a list, because this host may be in a network partition",
+		Detail: "Since they expired, it has heard from fewer than half of its members, so the values may have been renewed",
 		Hint: "syncagent doctor there names the hosts that do not answer; if the values are really gone: syncagent mirror confirm " +
 			"NAME; if the hosts are gone for good: syncagent acl retire NAME",
 	})
 	MirrorOverdue = define(Kind{
 		Code: "mirror-overdue", Urgency: oldFiles,
-		Means: "a change has waited ten minutes longer than the settings of its mirror or template explain, or nobody has continued a " +
-			"rollout for ten minutes",
+		Means: "a change is taking too long",
+		Detail: "Possible causes: it has waited ten minutes longer than the settings of its mirror or template explain, or nobody has continued a" +
+			" rollout for ten minutes",
 		Hint: "for a change, syncagent hosts PREFIX shows where it stands on each host; for a rollout: syncagent rollout continue " +
 			"PREFIX, or syncagent rollout stop PREFIX",
 	})
 	MirrorFailing = define(Kind{
 		Code: "mirror-failing", Urgency: filesNeeded,
-		Means: "a mirror has failed and tries again",
+		Means: "a mirror has failed, and keeps retrying",
 		Hint: "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the " +
 			"message says",
 		ByCause: map[string]string{
