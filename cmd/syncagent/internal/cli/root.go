@@ -30,8 +30,8 @@ Every flag can also be set by an environment variable: SYNCAGENT_SOCKET for the 
 the environment overrides the config file.
 
 Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
-4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet by as many agents
-as requested, 8 some of many failed, 9 a value has not arrived on this host, 130 interrupted.`,
+4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet on as many hosts
+as requested, 8 partial failure, 9 a value has not arrived on this host, 130 interrupted.`,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		PersistentPreRunE: env.prepare,
@@ -44,7 +44,7 @@ as requested, 8 some of many failed, 9 a value has not arrived on this host, 130
 	f.StringVar(&env.Server.Address, "server", "", "agents on other hosts: `URL,...` such as https://web1:7426; if one is down, the next is used")
 	f.StringVar(&env.Server.Cert, "cert", "", "client certificate `FILE` for --server (default: created from the identity key)")
 	f.StringVar(&env.Server.Key, "key-file", "", "key `FILE` of the client certificate, or an identity key")
-	f.StringVar(&env.Server.CA, "ca", "", "CA certificates `FILE` to verify --server (default: those of the system)")
+	f.StringVar(&env.Server.CA, "ca", "", "CA certificates `FILE` to verify --server (default: the system's)")
 	f.StringVarP(&env.Format, "output", "o", "", "output `FORMAT`: text or json")
 	f.BoolVarP(&env.Quiet, "quiet", "q", false, "print only results, warnings and errors")
 	f.BoolVarP(&env.Verbose, "verbose", "v", false, "print more details")

@@ -65,7 +65,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		),
 		aclCommand(env),
 	)
-	section(root, "look", "Is everything in step?",
+	section(root, "look", "Monitor and troubleshoot:",
 		statuscmd.Status(env),
 		statuscmd.Hosts(env),
 		statuscmd.Doctor(env),

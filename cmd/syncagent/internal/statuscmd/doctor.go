@@ -29,32 +29,33 @@ func Doctor(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "doctor [PEER]",
 		SuggestFor: []string{"diagnose", "debug", "validate", "verify", "compare", "cmp"},
-		Short:      "Find out what is wrong here, or why a peer has other data",
-		Long: `Check for common problems: the configuration, keys and their modes, the agent and its alarms, the
-disk, every bootstrap address over TCP or UDP, an exchange of large packets with some peers,
-clocks, the policy, mirrors and triggers. This changes nothing. Each problem comes with a hint on
-how to fix it. The exit code is 1 if a check failed, and 0 if there are only warnings.
+		Short:      "Troubleshoot this host, or find out why a peer has different data",
+		Long: `Check this host for common problems, without changing anything. The checks cover the configuration,
+keys and their file permissions, the agent and its alarms, the disk, clock skew, the policy, mirrors
+and triggers. To find firewall and MTU problems, doctor dials every bootstrap address over TCP or UDP,
+and exchanges large packets with some peers. Each problem comes with a hint on how to fix it.
+The exit code is 1 if a check failed, and 0 if there are only warnings.
 
 With PEER, compare this agent with that one: blocks, policies and clocks, and the version of every
 path that both may read. For each path that differs, the output says why one side is behind: the
 write has not arrived there, or the policy or the clock hides it. At most 1,000 paths are printed.
-The exit code is 1 if something differs or the peer cannot be asked. PEER is an alias, a name or
+The exit code is 1 if something differs or the peer cannot be queried. PEER is an alias, a name or
 the end of an ID. No values are transferred.
 
 --reset-clock repairs a host that made writes while its clock was ahead. It sets the agent's
-time back to the clock. Values with a time in the future are hidden until then; these paths
-show earlier versions.
+clock back to the system clock. Values with a timestamp in the future stay hidden until that time,
+and their paths show earlier versions.
 
 --scrub makes the agent rewrite its store at the next start, so that no deleted or withdrawn
-value remains on the disk. This needs as much free disk space as the store has.
+value remains on the disk. This needs as much free disk space as the store uses.
 
 --bundle writes a .tar.gz for support to FILE: settings, findings, status, metrics and
-goroutines. It contains no values, keys, policies or commands, but names of hosts and paths.`,
+goroutines. It contains host names and path names, but no values, keys, policies or commands.`,
 		RunE: cli.RunWith(env, runDoctor, &o),
 	}
 	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")
 	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "at the next start, erase the bytes of values that have left the history")
-	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to that of this host")
+	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to the system clock")
 	cmd.MarkFlagsMutuallyExclusive("scrub", "reset-clock", "bundle")
 	return cmd
 }

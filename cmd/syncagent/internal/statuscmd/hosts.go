@@ -32,13 +32,13 @@ func Hosts(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"fleet", "cluster", "member", "servers", "connections"},
 		Short:      "Show all hosts, or which of them have the current values of a path",
 		Long: `Show all hosts of the network: which are behind, and where mirrors or commands fail, with the
-reason. The agent asks all hosts, if necessary through others.
+reason. The agent queries every host, through a relay if necessary.
 
   ok       it has everything that this host has, and no alarms
   behind   it lacks blocks or values, or is still starting
   alarm    the last column says what is wrong; -l also prints what to do
   silent   it is connected, but did not answer within --timeout (3s)
-  away     it cannot be reached, not even through other hosts
+  away     it is offline or unreachable, even through other hosts
 
 The last column also says if a host does not run the services of its groups.
 Reasons can contain path names. You see only those that you and this host may read.
@@ -49,20 +49,21 @@ With a PATH or PREFIX, show which hosts have its current values, and why others 
   mirrored    in the directories of its mirrors
   triggered   the commands that run after a change have succeeded
 
-This asks only hosts that may read the path; a note names the others. The exit code is 0 if all
-hosts are done, and 7 otherwise, also if this host still waits for one of the values.
-A value that was deleted or has expired is done once all hosts have removed it. Deletes below a PREFIX
-are not counted, but a host that has refused, holds or lacks one is not done. For an unknown path
-the exit code is 3, and without the right to read it 4.
+Only hosts that may read the path are queried; a note names the others. The exit code is 0 if all
+hosts are up to date. It is 7 if one is not, or if this host is still waiting for one of the values,
+3 for an unknown path, and 4 if you lack read permission.
 
-With --connections, list how this agent is connected to the others: state, round trip, last sync
-and clock skew. A host that is reached only through others is "relayed". In a pipe its state is
-"away", and the last column says that it has no problem.
+A host is up to date with a deleted or expired value once it has removed it. The numbers for a PREFIX
+leave out deletes, but a delete that a host has refused, held or not received still causes exit code 7.
+
+With --connections, list this agent's connections: state, latency (round-trip time), last sync
+and clock skew. A host that is reached only through others is "relayed". In piped output its state
+is "away", and the last column says that it has no problem.
 
 "syncagent acl admit" adds a host, "syncagent acl retire" removes one.`,
 		RunE: cli.RunWith(env, runHosts, &o),
 	}
-	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "also print numbers of values and mirrors, the policy, and what to do")
+	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "also print the number of values and mirrors, the policy serial, and how to fix each alarm")
 	cmd.Flags().BoolVar(&o.connections, "connections", false, "list the connections of this agent")
 	return cmd
 }

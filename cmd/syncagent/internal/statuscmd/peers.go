@@ -48,7 +48,7 @@ func runPeersPause(ctx context.Context, env *cli.Env, _ []string) error {
 func PeersResume(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume",
-		Short: "Connect to other agents again",
+		Short: "Reconnect to other agents after a pause",
 		RunE:  cli.Run(env, runPeersResume),
 	}
 }

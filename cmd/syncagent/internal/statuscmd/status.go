@@ -28,10 +28,11 @@ func Status(env *cli.Env) *cobra.Command {
 		Use:        "status",
 		SuggestFor: []string{"info", "health", "logs", "state"},
 		Short:      "Show the state of this host's agent",
-		Long: `Show the state of this host's agent: its alarms with what to do, then mirrors, peers and store.
+		Long: `Show the state of this host's agent: its alarms and how to fix them, then mirrors, peers and store.
 
-On a terminal, -v adds blocks and digests. A pipe always gets them, before the mirrors.
-The exit code is 0 whenever the agent answers; syncagent doctor fails if it has an alarm.`,
+On a terminal, -v adds blocks and digests. Piped output always includes them, before the mirrors.
+The exit code is 0 whenever the agent answers. For a health check that fails on an alarm, use
+syncagent doctor.`,
 		RunE: cli.RunWith(env, runStatus, &o),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "show all hosts, as syncagent hosts does")
