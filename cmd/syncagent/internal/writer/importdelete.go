@@ -71,7 +71,7 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
 			WithHint("to delete them, add -y")
 	}
-	if err := i.checkGone(gone); err != nil {
+	if err := i.checkGone(ctx, gone); err != nil {
 		return err
 	}
 	for _, path := range gone {

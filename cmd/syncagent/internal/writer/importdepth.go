@@ -12,8 +12,10 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // From one directory too high or too low, --delete replaces every path by a copy that no application reads. Mirrors do not hold
@@ -25,6 +27,10 @@ type shift struct {
 	added bool   // the input has them, and the store does not; otherwise the reverse
 	twice bool   // most of the files are stored at both depths, so names cannot tell which one is right
 }
+
+// isMistake reports whether the shift is a reason to refuse an import. Regular jobs remove a subdirectory that repeats its parent, such
+// as the preview of a site. The receiver may be nil.
+func (s *shift) isMistake() bool { return s != nil && (s.added || !s.twice) }
 
 // census relates the names of an input to the paths that --delete covers.
 type census struct {
@@ -81,7 +87,7 @@ func (c *census) findShift(gone []string) (*shift, error) {
 	best := slices.MinFunc(found, func(a, b shift) int {
 		return cmp.Or(matches[b].names-matches[a].names, len(a.dir)-len(b.dir), strings.Compare(a.dir, b.dir))
 	})
-	best.twice = 2*matches[best].copies > len(gone)
+	best.twice = 2*matches[best].copies > matches[best].names
 	return &best, nil
 }
 
@@ -173,30 +179,66 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 		return err
 	}
 	s, err := ahead.findShift(gone)
-	if s == nil {
+	if !s.isMistake() {
 		return err
 	}
 	return Unchanged(i.shiftError(*s, gone))
 }
 
 // checkGone judges the paths that --delete is about to delete.
-func (i *Importer) checkGone(gone []string) error {
+func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 	s, err := i.census.findShift(gone)
 	switch {
 	case err != nil:
 		return err
-	case s != nil && i.refusesShift():
+	case s.isMistake() && i.refusesShift():
 		e := i.shiftError(*s, gone)
 		e.Message += "; nothing was deleted"
+		if i.writer.Written > 0 {
+			e.Hint += "\n" + i.undoHint(ctx, gone)
+		}
 		return e
-	case s != nil:
+	case s.isMistake():
 		i.bar.Clear()
 		i.env.Warn("%s", i.shiftError(*s, gone).Message)
+	case s != nil:
+		i.bar.Clear()
+		i.env.Warn("--delete removes %d paths, most of them below %s, which repeats the names of %s", len(gone), record.Join(i.prefix, s.dir), i.prefix)
 	case len(gone) > 1 && i.census.kept == 0:
 		i.bar.Clear()
 		i.env.Warn("the input has none of the existing paths below %s, so --delete removes %d, first %s", i.prefix, len(gone), gone[0])
 	}
 	return nil
+}
+
+// undoHint says how to undo the writes of a refused stream. They change what the next import finds, so a retry may pass.
+func (i *Importer) undoHint(ctx context.Context, gone []string) string {
+	undo := fmt.Sprintf("`syncagent restore %s --at %s` undoes what was written", shell.Quote(i.prefix), cli.FormatAt(i.started))
+	s, err := i.shiftOfRepeat(ctx, gone)
+	switch {
+	case err != nil:
+		return "repeating this command may delete them, even without -y; " + undo
+	case !s.isMistake():
+		return "repeating this command would delete them, even without -y; " + undo
+	}
+	return undo
+}
+
+// shiftOfRepeat returns what findShift would find if the same input were imported again now.
+func (i *Importer) shiftOfRepeat(ctx context.Context, gone []string) (*shift, error) {
+	again := &census{prefix: i.prefix, stored: map[[16]byte]bool{}}
+	defer again.names.Close()
+	if err := i.below(ctx, nil, func(path string) { again.stored[hashOf(path)] = false }); err != nil {
+		return nil, err
+	}
+	err := i.census.names.Each(func(name string) error {
+		again.add(record.Join(i.prefix, name))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return again.findShift(gone)
 }
 
 func (i *Importer) shiftError(s shift, gone []string) *api.Error {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -44,6 +45,7 @@ type Importer struct {
 	report  importReport
 	modes   modeWarnings
 	private madePrivate
+	started time.Time
 	source  string // the name of the input
 	dir     string // whose files are taken; empty: the input is a stream, or one file
 
@@ -94,6 +96,7 @@ func (i *Importer) Close() {
 
 // Copy imports all values of an input.
 func (i *Importer) Copy(ctx context.Context, in Input) error {
+	i.started = time.Now()
 	i.stream = in.Count == nil
 	if !i.stream {
 		i.dir = i.source
