@@ -42,12 +42,54 @@ func TestOthersFindNoStagedNamesOrHardLinksDuringACheck(t *testing.T) {
 	}
 }
 
-func TestVariableShowsTheWholeStateInTheView(t *testing.T) {
+// forgetAccess hides that the staged path was used, as a mount with noatime does.
+func forgetAccess(staged string) {
+	_ = unix.Lutimes(filepath.Dir(staged), make([]unix.Timeval, 2))
+}
+
+func TestVariableShowsOnlyTheMirroredFiles(t *testing.T) {
+	t.Parallel()
+	for name, enter := range map[string]string{
+		"directly":            "cd " + stagedUnnamed,
+		"by a path it saved":  `{ test -s ../path || echo ` + stagedUnnamed + ` > ../path; } && cd "$(cat ../path)"`,
+		"after it has listed": `! ls -A | grep next && if grep -q 2 a; then cd ` + stagedUnnamed + "; else exit 0; fi",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := checkedBench(t, enter+` && ls > "$SYNCAGENT_DIR/../seen"`)
+			needAccessTimes(t, b.state)
+			b.write("a.dpkg-dist", "example")
+			b.src.write(put("/p/a", "2"))
+			b.mustOnce()
+			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a\n" {
+				t.Errorf("the check saw %q", seen)
+			}
+		})
+	}
+}
+
+func TestVariableShowsNoEmptiedDirectory(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "for site in "+stagedUnnamed+`/*/; do test -s "$site/cert" || exit; done`)
+	needAccessTimes(t, b.state)
+	b.src.write(put("/p/shop/cert", "1"), put("/p/blog/cert", "1"))
+	b.mustOnce()
+	b.src.write(del("/p/blog/cert"))
+	b.mustOnce()
+	b.expect(map[string]string{"a": "1", "shop/cert": "1"})
+}
+
+func TestVariableShowsTheWholeStateIfItsUseGoesUnnoticed(t *testing.T) {
 	t.Parallel()
 	b := checkedBench(t, "(cd "+stagedUnnamed+" && grep -r . *) >> ../seen")
 	for _, change := range []op{put("/p/d/b", "2"), put("/p/a", "3"), del("/p/a")} {
 		b.src.write(change)
-		b.mustOnce()
+		m := b.mirror()
+		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+			defer forgetAccess(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED="))
+			return runCommand(ctx, c, stdin, env)
+		}
+		must(t, m.Once(t.Context()))
 	}
 	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a:1\nd/b:2\n"+"a:3\nd/b:2\n"+"d/b:2\n" {
 		t.Errorf("the check saw %q", seen)
@@ -163,7 +205,7 @@ func TestDaemonThatLeavesNoAccessTimeSeesTheChange(t *testing.T) {
 			go func() { // after an error the check times out
 				_, _ = os.ReadFile(question)
 				found := stateOf(staged)
-				_ = unix.Lutimes(staged, make([]unix.Timeval, 2))
+				forgetAccess(staged)
 				_ = os.WriteFile(answer, []byte(found+"\n"), 0o600)
 			}()
 			return runCommand(ctx, c, stdin, env)

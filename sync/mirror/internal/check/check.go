@@ -74,7 +74,7 @@ func (j *Job) On(ctx context.Context, files string) trigger.Result {
 }
 
 // Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. It returns false if the
-// check needs Staged instead, as a Makefile does that hands $SYNCAGENT_STAGED to a daemon. The daemon may leave no trace, so a check that
+// check needs Staged instead, because it uses $SYNCAGENT_STAGED. A daemon that gets this path may leave no trace, so a check that
 // fails with the present files too counts as such.
 func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result, judged bool) {
 	texts := j.Command.Texts(maxScript)
@@ -111,15 +111,18 @@ func (j *Job) onPresentFiles(ctx context.Context, view sandbox.Spec) (trigger.Re
 	return present.inView(ctx, view)
 }
 
-// inView is inSandbox for a check that does not name the staged files.
+// inView is inSandbox with a second run for a check that trips over the staging directory.
 func (j *Job) inView(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
+	if view.Outside == "" { // the check reads that directory, so it cannot be hidden
+		return j.inSandbox(ctx, view, view.Dir+"/"+view.Next)
+	}
 	stage := watchStage(view)
 	defer stage.close()
 	r, err := j.inSandbox(ctx, view, view.StagedOutside())
 	if err != nil {
 		return r, err
 	}
-	return j.repeatIfTripped(ctx, view, stage, r), nil
+	return j.repeatIfTripped(ctx, view, stage, r)
 }
 
 // Staged runs a check for a change whose whole state is in view.Next. The check sees the new files under their real names, unless it
@@ -132,19 +135,19 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 	if slices.ContainsFunc(texts, j.compares) {
 		return stage.advise(j.On(ctx, staged)), ""
 	}
-	looks, shown := slices.ContainsFunc(texts, namesStaged), view.StagedOutside()
+	looks := slices.ContainsFunc(texts, namesStaged)
 	if looks { // it gets the real path, which it may pass to anybody
-		view.Outside, shown = "", staged
+		view.Outside = ""
 	}
 	err := errSudo
 	if !needsSudo(texts) {
-		r, err = j.inSandbox(ctx, view, shown)
+		r, err = j.inView(ctx, view)
 	}
 	switch {
 	case err == nil && looks:
 		return stage.advise(r), ""
 	case err == nil:
-		return j.repeatIfTripped(ctx, view, stage, r), ""
+		return r, ""
 	case looks:
 		return stage.advise(j.On(ctx, staged)), ""
 	case j.NeverBlind:
@@ -156,8 +159,8 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 // errSudo: a user namespace maps no user to root.
 var errSudo = errors.New("it uses sudo, which does not work in a user namespace")
 
-// errOutside voids even a pass: a daemon may find no fault in files that it cannot find.
-var errOutside = errors.New("a process outside the view needs the staged files")
+// errNeedsStaged voids even a pass: a daemon may have found no files in the copy, and the check itself too many.
+var errNeedsStaged = errors.New("the check uses the staged files")
 
 // inSandbox runs a check that sees the change in place. An error means that the check has not judged it.
 func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (r trigger.Result, err error) {
@@ -173,8 +176,8 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
 		return r, errors.New("no mount namespace: " + notStarted.Err.Error())
 	}
-	if view.WasSoughtOutside() {
-		return r, errOutside
+	if view.CopyWasUsed() {
+		return r, errNeedsStaged
 	}
 	return r, sandbox.Failure(r.Exit, r.Output)
 }

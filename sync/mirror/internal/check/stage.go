@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -84,20 +85,23 @@ func (w stageWatch) withAdvice(r trigger.Result) trigger.Result {
 }
 
 // repeatIfTripped returns the result of a check that has run in a sandbox, or that of a second run without the staging directory.
-func (j *Job) repeatIfTripped(ctx context.Context, view sandbox.Spec, stage stageWatch, first trigger.Result) trigger.Result {
+func (j *Job) repeatIfTripped(ctx context.Context, view sandbox.Spec, stage stageWatch, first trigger.Result) (trigger.Result, error) {
 	if !stage.mayHaveTripped(first) {
-		return first
+		return first, nil
 	}
 	if view.NeedsOverlay() { // that has hidden it, unless the kernel is too old
 		if stage.namedBy(first) {
-			return stage.withAdvice(first)
+			return stage.withAdvice(first), nil
 		}
-		return first
+		return first, nil
 	}
 	view.Hide = true
 	second, err := j.inSandbox(ctx, view, view.StagedOutside())
-	if err != nil || second.Exit == sandbox.ExitFailed {
-		return stage.withAdvice(first)
+	if errors.Is(err, errNeedsStaged) {
+		return second, err
 	}
-	return second
+	if err != nil || second.Exit == sandbox.ExitFailed {
+		return stage.withAdvice(first), nil
+	}
+	return second, nil
 }

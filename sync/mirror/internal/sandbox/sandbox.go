@@ -63,14 +63,17 @@ func (v *Spec) NeedsOverlay() bool {
 	return v.renames(dir)
 }
 
-// WasSoughtOutside reports whether a process outside the view has looked for the files of Temps at StagedOutside. The access time of
-// that link tells, unless the process has it on a mount that keeps none or is read-only.
-func (v *Spec) WasSoughtOutside() bool {
+// copyDir is where Outside leads if it is a link, see showCopy.
+func (v *Spec) copyDir() string { return v.Outside + ".copy" }
+
+// CopyWasUsed reports whether any process has looked for the files of Temps at StagedOutside. The access time of the link
+// Outside tells, unless the process has it on a mount that keeps none or is read-only.
+func (v *Spec) CopyWasUsed() bool {
 	var link unix.Stat_t
-	return v.Temps != nil && unix.Lstat(v.StagedOutside(), &link) == nil && link.Atim != link.Mtim
+	return v.Temps != nil && unix.Lstat(v.Outside, &link) == nil && link.Atim != link.Mtim
 }
 
-// KeepsAccessTimes reports whether WasSoughtOutside can tell.
+// KeepsAccessTimes reports whether CopyWasUsed can tell.
 func (v *Spec) KeepsAccessTimes() bool {
 	var mount unix.Statfs_t
 	return unix.Statfs(layout.Parent(v.Outside), &mount) == nil && mount.Flags&unix.ST_NOATIME == 0
@@ -78,7 +81,11 @@ func (v *Spec) KeepsAccessTimes() bool {
 
 // Clean removes Spec.Outside after the check.
 func (v *Spec) Clean() {
-	_ = os.RemoveAll(v.Outside) // it holds one link, which the next check replaces
+	if v.Outside == "" {
+		return
+	}
+	_ = os.RemoveAll(v.Outside) // the next check replaces what is left
+	_ = os.RemoveAll(v.copyDir())
 }
 
 // launcherArg is the first argument of the second process. No user types it.
@@ -233,12 +240,16 @@ func (v *Spec) showGeneration(next, dir *os.Root) {
 
 // showCopy shows the change a second time at StagedOutside. An overlay keeps what a check builds there away from the live files.
 //
+// The copy also has emptied directories and the files of others, so it serves only a check whose use of it goes unnoticed. To notice
+// a use, Outside is a link. The path stays the same as without Temps, because a check may keep it for its next run.
+//
 // The link for other processes leads into this view. A daemon that may not enter it gets an error. One that resolves links itself, as
 // Docker does, finds a loop; at a free name Docker would make an empty directory, which many checks pass.
 func (v *Spec) showCopy(dir *os.Root) {
 	second := *v
-	second.Dir = v.StagedOutside()
-	v.makeOutside("/proc/" + mustValue(os.Readlink("/proc/self")) + "/root" + second.Dir)
+	second.Outside = v.copyDir()
+	second.Dir = second.StagedOutside()
+	second.makeOutside("/proc/" + mustValue(os.Readlink("/proc/self")) + "/root" + second.Dir)
 	f := mustValue(dir.Open("."))
 	attach(second.Dir, fdPath(f), second.Dir, "", unix.MS_BIND|unix.MS_REC, "")
 	must(f.Close())
@@ -246,6 +257,9 @@ func (v *Spec) showCopy(dir *os.Root) {
 	if v.ReadOnly {
 		attach(second.Dir, "", second.Dir, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
 	}
+	must(os.RemoveAll(v.Outside))
+	must(os.Symlink(second.Outside, v.Outside))
+	_ = unix.Lutimes(v.Outside, make([]unix.Timeval, 2)) // or CopyWasUsed would miss an access within the same tick
 }
 
 // makeOutside makes StagedOutside: an empty directory for the check, and a symbolic link for everybody else. The check may pass that
@@ -254,7 +268,6 @@ func (v *Spec) makeOutside(linkTo string) {
 	must(os.RemoveAll(v.Outside))
 	must(os.Mkdir(v.Outside, 0o700))
 	must(os.Symlink(linkTo, v.StagedOutside()))
-	_ = unix.Lutimes(v.StagedOutside(), make([]unix.Timeval, 2)) // or WasSoughtOutside would miss an access within the same tick
 	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
 	must(os.Mkdir(v.StagedOutside(), 0o700))
 }
