@@ -4,7 +4,9 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -32,6 +34,7 @@ func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r 
 	}
 	job := c.commands.job(c.o.Check, plan.Paths(next.plan.Changes()))
 	job.NeverBlind = neverBlind
+	job.Runner = c.withPresentTimes(job.Runner, next.files)
 	if !c.o.swaps() {
 		if r, judged := job.Private(ctx, c.withTemps(view, next.files)); judged {
 			return r, "", nil
@@ -42,6 +45,21 @@ func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r 
 	}
 	r, blind = job.Staged(ctx, view)
 	return r, blind, nil
+}
+
+// withPresentTimes returns a runner during whose runs staged files have the present time. Make skips a file that is older than its
+// target, and an earlier run may have built that target from other files.
+func (c *checker) withPresentTimes(run check.Runner, files []staged) check.Runner {
+	return func(ctx context.Context, command trigger.Command, stdin []byte, env []string) trigger.Result {
+		now := time.Now()
+		for _, f := range files {
+			if f.temp != "" {
+				restore := c.dir.top.Renew(f.temp, now)
+				defer restore()
+			}
+		}
+		return run(ctx, command, stdin, env)
+	}
 }
 
 // nameAll gives the staging directory the whole state of a proposal, under the real names.

@@ -19,6 +19,24 @@ func (t *Tree) Touch(path string, at time.Time) {
 	}
 }
 
+// Renew advances the modification time of a file to now, until restore is called. A file that is written in between keeps the time
+// of that write, which marks it as edited.
+func (t *Tree) Renew(path string, now time.Time) (restore func()) {
+	before, err := t.Lstat(path)
+	if err != nil || before.ModTime().After(now) {
+		return func() {}
+	}
+	t.Touch(path, now)
+	if renewed, err := t.Lstat(path); err == nil {
+		now = renewed.ModTime() // the file system may round it
+	}
+	return func() {
+		if after, err := t.Lstat(path); err == nil && after.ModTime().Equal(now) {
+			t.Touch(path, before.ModTime())
+		}
+	}
+}
+
 // MakeNewer gives a file a plan.Stamp, unless it is newer than the entry that it is about to replace. If that is a link, applications
 // know the time of its target, which may be any.
 func (t *Tree) MakeNewer(path string, replaced fs.FileInfo) {
