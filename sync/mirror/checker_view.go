@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -105,10 +106,16 @@ func (c *checker) view(next proposal) (v sandbox.Spec, err error) {
 		return v, err
 	}
 	v.Gone = append(plan.Paths(next.plan.Removals()), next.goneDirs...)
+	written := visiblePaths(plan.Plan{}, next.files)
 	if v.Live == "" {
-		v.Put = visiblePaths(plan.Plan{}, next.files)
+		v.Put = written
 		return v, nil
 	}
+	links := layout.Set{}
+	for _, path := range written {
+		links[layout.First(path)] = true
+	}
+	v.Links = slices.Sorted(maps.Keys(links))
 	stage, err := c.dir.top.Open(layout.NextDir)
 	if err != nil {
 		return v, err

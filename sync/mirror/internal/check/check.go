@@ -81,11 +81,11 @@ func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result,
 	if slices.ContainsFunc(texts, namesStaged) || needsSudo(texts) {
 		return r, false
 	}
-	r, err := j.inView(ctx, view)
+	r, err := j.inIntactView(ctx, view)
 	switch {
 	case err != nil:
 		return r, false
-	case r.Exit <= 0: // it has passed, or has timed out and would only do so again
+	case r.Exit <= 0: // it has passed, or has timed out or lost its view and would only do so again
 		return r, true
 	case len(view.Put)+len(view.Gone) == 0:
 		return r, false
@@ -141,7 +141,7 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 	}
 	err := errSudo
 	if !needsSudo(texts) {
-		r, err = j.inView(ctx, view)
+		r, err = j.inIntactView(ctx, view)
 	}
 	switch {
 	case err == nil && looks:

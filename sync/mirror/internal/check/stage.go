@@ -3,12 +3,12 @@ package check
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
@@ -20,46 +20,18 @@ import (
 // stageWatch finds out whether a check may have come across the staging directory.
 type stageWatch struct {
 	name    string // of the staging directory
-	inotify int    // -1: none, so only the output of the check can tell
+	inotify        // without events, only the output of the check can tell
 }
 
 func watchStage(view sandbox.Spec) stageWatch {
-	w := stageWatch{name: view.Next, inotify: -1}
 	if view.Live != "" { // a check that accepts generations accepts one more directory
-		return w
+		return stageWatch{name: view.Next}
 	}
-	if fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK); err == nil {
-		w.inotify = fd
-		_, _ = unix.InotifyAddWatch(fd, view.Dir, unix.IN_ACCESS) // after an error there are no events
-	}
-	return w
-}
-
-func (w stageWatch) close() {
-	if w.inotify >= 0 {
-		go func() { _ = unix.Close(w.inotify) }() // the kernel takes milliseconds, for which no change should wait
-	}
+	return stageWatch{name: view.Next, inotify: watchDirs(view.Dir, layout.NewSet("."), unix.IN_ACCESS)}
 }
 
 // listed reports whether somebody has listed the mirror's directory since the last call.
-func (w stageWatch) listed() bool {
-	buffer := make([]byte, 4<<10)
-	for w.inotify >= 0 {
-		n, err := unix.Read(w.inotify, buffer)
-		if err != nil {
-			break
-		}
-		for at := 0; at < n; {
-			at += unix.SizeofInotifyEvent
-			nameSize := int(binary.NativeEndian.Uint32(buffer[at-4:])) // the last field
-			if nameSize == 0 {                                         // the directory itself, and none of its entries
-				return true
-			}
-			at += nameSize
-		}
-	}
-	return false
-}
+func (w stageWatch) listed() bool { return w.events()["."] }
 
 // namedBy reports whether a check has failed with the staging directory in its output, and no file in there.
 func (w stageWatch) namedBy(r trigger.Result) bool {

@@ -37,6 +37,8 @@ type Spec struct {
 	Live string   `json:"live,omitempty"` // generation that they replace as a whole; empty: the files lie in the directory itself
 	Put  []string `json:"put"`            // files that are new or replaced; with Live, names that become links
 	Gone []string `json:"gone"`
+	// Links are the names that lead to changed files in Live.
+	Links []string `json:"-"`
 	// Temps has the temporary name of each file of Put, in its directory below Next. It requires Outside, and no Live. If it is nil,
 	// Next has all files under their real names.
 	Temps map[string]string `json:"temps,omitzero"`
@@ -61,6 +63,27 @@ func (v *Spec) NeedsOverlay() bool {
 	}
 	defer dir.Close() //nolint:errcheck // opened for reading
 	return v.renames(dir)
+}
+
+// Covered returns the paths through which a check reaches the changed files. If another process replaces one, the check finds that
+// process's file: the kernel drops a mount together with the entry that it covers, see mount_namespaces(7).
+func (v *Spec) Covered() []string {
+	if v.Live == "" {
+		return v.Put
+	}
+	return slices.Concat(v.Links, []string{v.Live})
+}
+
+// PutLostLinks adds to Put those of Links that are no longer links into Live.
+func (v *Spec) PutLostLinks() {
+	put := layout.NewSet(v.Put...)
+	v.Put = slices.Clone(v.Put)
+	for _, name := range v.Links {
+		to, _ := os.Readlink(v.Dir + "/" + name) // empty after an error
+		if to != layout.LiveLink+"/"+name && !put[name] {
+			v.Put = append(v.Put, name)
+		}
+	}
 }
 
 // copyDir is where Outside leads if it is a link, see showCopy.
