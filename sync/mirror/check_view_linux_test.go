@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
 
@@ -242,4 +243,37 @@ func TestNameThatCannotBeStagedHoldsOnlyItsWrite(t *testing.T) {
 			b.expect(map[string]string{"c d": "3"})
 		})
 	}
+}
+
+// Without root, these changes need care on a kernel before 6.6: see `make kernel`.
+func TestViewShowsAFileThatBecomesADirectoryAndBack(t *testing.T) {
+	t.Parallel()
+	for name, more := range map[string]string{"temporary names": "", "real names": " # $SYNCAGENT_STAGED"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := checkedBench(t, "true")
+			b.opt.Check = shell(`cd "$(printenv SYNCAGENT_"DIR")" && grep -rH . a >> ../seen` + more)
+			for _, change := range [][]op{{del("/p/a"), put("/p/a/b/c", "2")}, {del("/p/a/b/c"), put("/p/a", "3")}} {
+				b.src.write(change...)
+				b.mustOnceInView()
+			}
+			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a/b/c:2\na:3\n" {
+				t.Errorf("the check saw %q", seen)
+			}
+		})
+	}
+}
+
+// mustOnceInView is mustOnce, but does not let the mirror fall back to a check in place.
+func (b *bench) mustOnceInView() {
+	b.t.Helper()
+	m := b.mirror()
+	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+		r := runCommand(ctx, c, stdin, env)
+		if err := sandbox.Failure(r.Exit, r.Output); err != nil {
+			b.t.Errorf("no view: %v", err)
+		}
+		return r
+	}
+	must(b.t, m.Once(b.t.Context()))
 }

@@ -26,7 +26,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/safepath"
-	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -222,12 +221,15 @@ func (v *Spec) mount() (upper *os.Root) {
 // show makes Dir look as it does after the change. It names only entries of open directories, so that no link leads out of them.
 func (v *Spec) show(dir *os.Root, inOverlay bool) (upper *os.Root) {
 	next := mustValue(dir.OpenRoot(v.Next))
+	var cleared layout.Set
 	if inOverlay {
-		upper = v.overlay(dir, next)
+		upper, cleared = v.overlay(dir, next)
 		dir = v.openDir()
 	}
 	for _, path := range v.Gone {
-		must(dir.RemoveAll(path))
+		if !cleared.Covers(path) {
+			must(dir.RemoveAll(path))
+		}
 	}
 	switch {
 	case v.Live != "":
@@ -363,103 +365,6 @@ func showStaged(path string, next, dir *os.Root) {
 		}
 	}
 	bind(next, top, dir, top)
-}
-
-// overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
-// kept in a file system in memory, over the staged files, which stay open. It returns that upper layer.
-func (v *Spec) overlay(dir, next *os.Root) *os.Root {
-	before, mounts := mustValue(os.Getwd()), openMounts(dir)
-	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
-	lower, staged := mustValue(dir.Open(".")), mustValue(next.Open("."))
-	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
-	memory := mustValue(dir.OpenRoot(v.Next))
-	must(memory.Mkdir("upper", 0o700))
-	must(memory.Mkdir("work", 0o700))
-	upper, work := mustValue(memory.Open("upper")), mustValue(memory.Open("work"))
-	layer := mustValue(memory.OpenRoot("upper"))
-	imitate(layer, ".", mustValue(lower.Stat()))
-	if os.Geteuid() != 0 && !v.Hide {
-		for _, path := range slices.Concat(v.Put, v.Gone) {
-			copyUp(dir, layer, layout.Parent(path))
-		}
-	}
-	if v.Outside != "" {
-		for name := range v.stagingDirs(dir) {
-			err := unix.Mknodat(int(upper.Fd()), name, unix.S_IFCHR, 0) // a whiteout; before Linux 5.8 it needs CAP_MKNOD
-			if v.Hide {
-				must(err)
-			}
-		}
-	}
-	options := "lowerdir=" + fdPath(lower) + ",upperdir=" + fdPath(upper) + ",workdir=" + fdPath(work)
-	if os.Geteuid() != 0 {
-		options += ",userxattr"
-	}
-	attach("overlay", "overlay", fdPath(lower), "overlay", 0, options)
-	must(errors.Join(lower.Close(), staged.Close(), upper.Close(), work.Close()))
-	for at, f := range mounts {
-		attach(at, fdPath(f), v.Dir+"/"+at, "", unix.MS_BIND|unix.MS_REC, "")
-	}
-	must(os.Chdir(before))
-	return layer
-}
-
-// stagingDirs returns the names under which the mirrors of a directory stage their files. One write may change the files of several,
-// which then check at the same time.
-func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
-	names := layout.NewSet(v.Next)
-	if !v.Hide && !v.renames(dir) { // only showCopy has an overlay, and a listing would count as the check's
-		return names
-	}
-	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
-		if layout.IsMarker(e.Name()) {
-			names[layout.NextDirOf(e.Name())] = true
-		}
-	}
-	return names
-}
-
-// imitate makes a directory of the upper layer look like the real one, as far as the process may. In a user namespace the owner may be
-// one that it cannot name, and a service may not set the setgid bit.
-//
-// It avoids Root.Chmod, which calls fchmodat2. An older systemd refuses that call with EPERM, and Go falls back only after ENOSYS.
-func imitate(upper *os.Root, dir string, info fs.FileInfo) {
-	st := info.Sys().(*syscall.Stat_t)
-	f := mustValue(upper.Open(dir))
-	_ = f.Chown(int(st.Uid), int(st.Gid))
-	if f.Chmod(info.Mode()) != nil {
-		must(f.Chmod(info.Mode() &^ (fs.ModeSetgid | fs.ModeSetuid)))
-	}
-	must(f.Close())
-}
-
-// copyUp makes a directory and its parents in the upper layer, and reports whether the lower one has it. The kernel refuses to do so for
-// a group that the user namespace lacks, such as that of a setgid directory.
-func copyUp(lower, upper *os.Root, dir string) bool {
-	if _, err := upper.Lstat(dir); err == nil {
-		return true
-	}
-	if !copyUp(lower, upper, layout.Parent(dir)) {
-		return false
-	}
-	info, err := lower.Lstat(dir)
-	if err != nil || !info.IsDir() {
-		return false
-	}
-	must(upper.Mkdir(dir, 0o700))
-	imitate(upper, dir, info)
-	return true
-}
-
-// openMounts opens what is mounted below a directory, without what is mounted below that.
-func openMounts(dir *os.Root) map[string]*os.File {
-	found, seen := map[string]*os.File{}, layout.Set{}
-	for _, at := range mustValue(fsys.OS{}.MountsBelow(dir.Name())) {
-		if !seen.HasAncestorOf(at) {
-			found[at], seen[at] = mustValue(dir.OpenFile(at, unix.O_PATH, 0)), true
-		}
-	}
-	return found
 }
 
 // bind mounts one entry over another one.
