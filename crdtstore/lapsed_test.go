@@ -1,6 +1,7 @@
 package crdtstore
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -60,6 +61,27 @@ func TestWhichVoidVersionsAreForcedOut(t *testing.T) {
 			a.wantHeld(c.stays, "/replaced", replaced)
 			a.wantHeld(false, "/last", last)
 		})
+	}
+}
+
+// A host that may no longer read a path drops the entries of others, but keeps its own.
+func TestMirrorReadsNoLapsedVersionWithoutTheReadRight(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	old := a.put("/x", "old")
+	b.pull(a)
+	b.put("/x", "new")
+	a.pull(b)
+	for _, step := range []struct {
+		rule string
+		want error
+	}{{"a / r", nil}, {"a /other r", ErrNotFound}} {
+		a.apply(n.policy(hosts, "* peer", "b / rw", step.rule))
+		snap := a.snapshot()
+		if _, err := snap.VersionForFiles("/x", old); !errors.Is(err, step.want) {
+			t.Errorf("with %q the error is %v, want %v", step.rule, err, step.want)
+		}
+		snap.Close()
 	}
 }
 
