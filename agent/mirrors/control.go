@@ -126,7 +126,7 @@ func (s *Set) named(title string) (controlled, error) {
 	if one != nil {
 		return one, nil
 	}
-	hint := "it has none at present"
+	hint := "it has none at present; a mirror that runs with --once takes no commands"
 	titles := append(s.titles(), others...)
 	if len(titles) > 0 {
 		hint = "its mirrors are " + strings.Join(titles, ", ")

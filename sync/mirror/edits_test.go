@@ -106,11 +106,19 @@ func TestSingleFileKeepsAnEditAndIsRefilled(t *testing.T) {
 	}
 	b.expectShown("")
 	must(t, os.RemoveAll(b.dir))
-	if err := b.once(); err == nil || !strings.Contains(err.Error(), whyNoRefill) {
+	if err := b.once(); err == nil || !strings.Contains(err.Error(), whyNoRefill) || !strings.Contains(err.Error(), howToRefillOnce) {
 		t.Errorf("error %v", err)
 	}
 	b.expectShown("")
 	must(t, os.Remove(b.dir+".purged"))
+	b.mustOnce()
+	b.expectShown("plugin=loads")
+
+	must(t, os.WriteFile(b.dir+".purged", nil, 0o644), os.RemoveAll(b.dir))
+	if b.once() == nil {
+		t.Error("the refill has passed")
+	}
+	b.opt.Check = nil // as the error advises
 	b.mustOnce()
 	b.expectShown("plugin=loads")
 }

@@ -70,6 +70,9 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	if output := s.commands.output(s.todo.found().failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
+	if err != nil && len(s.refill.endPass()) > 0 {
+		err = fmt.Errorf("%w\n%s", err, howToRefillOnce)
+	}
 	return err
 }
 

@@ -21,6 +21,9 @@ const refillFile = ".refill"
 
 const whyNoRefill = "the directory was emptied on this host, and the check fails if it is refilled, so it stays empty"
 
+// howToRefillOnce is the advice of Once, after which no mirror is left that could take a confirmation.
+const howToRefillOnce = "if the check needs the files of another mirror, run that mirror first; to force the refill, run this one without its check"
+
 // noteLoss records whether the check judges the refill of a directory that was just found lost.
 func (m *Mirror) noteLoss(use purpose) error {
 	starts := use == forRun && !m.hadRoot
