@@ -47,7 +47,7 @@ gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.
 licenses = GO='$(GO)' configs/licenses.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all system hosts lint fuzz simulate chaos crowd faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
+.PHONY: help demo test test-all system hosts kernel lint fuzz simulate chaos crowd faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -73,6 +73,9 @@ system: ## the tests of whole agents, of the client and of the packages of comma
 
 hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root); SUITE=bullseye selects a release, TESTFLAGS=-long adds the longest
 	$(GO) test ./test/hosts -count=1 -timeout 40m -v -suite '$(SUITE)' -mirror '$(MIRROR)' $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
+
+kernel: ## the tests of a check's private view on Debian 12's Linux 6.1 in qemu, with and without root
+	GO='$(GO)' test/kernel.sh
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }

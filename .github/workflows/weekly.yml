@@ -39,3 +39,20 @@ jobs:
       - name: Allow user namespaces, without which the tests of checks are skipped
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: ${{ matrix.run }}
+
+  kernel:
+    name: Linux 6.1
+    runs-on: ubuntu-24.04
+    container: debian:12 # its apt has that kernel
+    timeout-minutes: 70
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates e2fsprogs git make qemu-system-x86
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      - run: make kernel
