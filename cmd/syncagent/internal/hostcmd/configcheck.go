@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
@@ -64,6 +65,7 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheck
 	for _, warning := range config.Warnings(cfg.File) {
 		env.Warn("%s: %s", cfg.File, warning)
 	}
+	containers.Warn(env, containers.InConfig(&cfg))
 	obstacles := append(cfg.Obstacles(time.Now()), refusals(ctx, env, &cfg)...)
 	obstacles = append(obstacles, systemd.Agent.Unwritable(ctx, &cfg, ownName(&cfg))...)
 	if o.strict && len(obstacles) > 0 {

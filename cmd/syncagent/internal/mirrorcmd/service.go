@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -41,6 +42,7 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if err != nil {
 		return err
 	}
+	containers.Warn(env, containers.InService(s.Unit(), func(name string) string { return flagValue(cmd, name) }))
 	old, err := unit.Read(s.File())
 	exists := err == nil
 	if old.OfGroup {
@@ -128,11 +130,18 @@ func variableText(f *pflag.Flag) string {
 	return f.Value.String()
 }
 
+// flagValue returns the value of a flag, or nothing if the command lacks that flag.
+func flagValue(cmd *cobra.Command, name string) string {
+	if f := cmd.Flags().Lookup(name); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
 // warnOfStartLimit says so if the restart after a rollback may be one too many for systemd.
 func warnOfStartLimit(env *cli.Env, cmd *cobra.Command) {
-	flag := func(name string) string { return cmd.Flags().Lookup(name).Value.String() }
-	restarted := startlimit.Exposed(flag("on-change"))
-	rollsBack := flag("rollback") == "true" || cmd.Flags().Changed("probe")
+	restarted := startlimit.Exposed(flagValue(cmd, "on-change"))
+	rollsBack := flagValue(cmd, "rollback") == "true" || cmd.Flags().Changed("probe")
 	if restarted != "" && rollsBack {
 		env.Warn("after several changes, systemd's start limit may refuse to restart %s for a rollback", restarted)
 		env.Hint("begin --on-change with: systemctl reset-failed %s;", restarted)

@@ -13,6 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
@@ -76,6 +77,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	for _, warning := range file.Warnings() {
 		env.Warn("%s: %s", name, warning)
 	}
+	warnOfContainers(env, &file)
 	policy, err := env.Policy(ctx, api.ServicesPrefix)
 	if err != nil {
 		return err
@@ -116,6 +118,15 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		serial = max(serial, before.newest.Serial+1)
 	}
 	return publish(ctx, env, o, release{text, serial, groups, rules})
+}
+
+// warnOfContainers can read only those scripts of the services that are on this host, too.
+func warnOfContainers(env *cli.Env, file *services.File) {
+	for _, group := range file.Groups() {
+		for _, d := range file.Of(group) {
+			containers.Warn(env, containers.InService(d.String()+" of "+group, func(name string) string { return d.Flags[name] }))
+		}
+	}
 }
 
 func readText(env *cli.Env, name string) ([]byte, error) {

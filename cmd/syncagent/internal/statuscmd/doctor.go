@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/doctor"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/userfile"
 )
 
@@ -89,6 +90,9 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 	findings := doctor.Diagnose(limited, cfg, env.Agent(), env.Program.BuildInfo().Version)
 	for _, stray := range env.IneffectiveVariables() {
 		findings = append(findings, doctor.Finding{Check: "variables", Severity: doctor.SeverityWarn, Message: stray})
+	}
+	for _, w := range containers.OnHost(&cfg) {
+		findings = append(findings, doctor.Finding{Check: "containers", Severity: doctor.SeverityWarn, Message: w.Message, Hint: w.Hint})
 	}
 	if ctx.Err() != nil {
 		return ctx.Err() // interrupted: the findings are incomplete

@@ -157,6 +157,16 @@ func (s *Service) ReadFlags() (map[string]string, error) {
 	return flags, err
 }
 
+// ReadFlag returns one flag of the service, also from a file that a person has written. It is empty if the file cannot be read.
+func (s *Service) ReadFlag(name string) string {
+	flags, _ := s.ReadFlags()
+	if value, written := flags[name]; written {
+		return value
+	}
+	text, _ := os.ReadFile(s.File())
+	return variableIn(text, s.VariableOf(name))
+}
+
 // variableIn returns the value of a variable in the file of a service, or nothing.
 func variableIn(text []byte, name string) string {
 	line := regexp.MustCompile(`(?m)^\s*` + name + `=\s*["']?(.*?)["']?\s*$`).FindSubmatch(text)
