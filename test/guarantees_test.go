@@ -26,11 +26,12 @@ var (
 	testName  = regexp.MustCompile(`\bTestG[0-9]+_\w+`)
 	number    = regexp.MustCompile(`^G[0-9]+$`)
 	testFunc  = regexp.MustCompile(`(?m)^func (TestG[0-9]+_\w+)\(`)
-	guarantee = regexp.MustCompile(`(?ms)^- \*\*(G[0-9]+)\*\* (.*?)\n(?:- \*\*G|\n)`)
+	guarantee = regexp.MustCompile(`(?m)^- \*\*(G[0-9]+)\*\* (.*)$`)
+	tableRow  = regexp.MustCompile(`(?m)^\| (G[0-9]+) \| (.*)$`)
 )
 
 // checkGuarantees holds ARCHITECTURE.md to the tests: it states every guarantee whose number a test bears, and names at least one of
-// these tests. The tests that it names below a guarantee exist and bear its number.
+// these tests. The tests that it names for a guarantee exist and bear its number.
 func checkGuarantees(tree fs.FS) (faults []string, err error) {
 	text, err := fs.ReadFile(tree, "ARCHITECTURE.md")
 	if err != nil {
@@ -41,13 +42,13 @@ func checkGuarantees(tree fs.FS) (faults []string, err error) {
 		return nil, err
 	}
 	stated := map[string]string{}
-	for rest := string(text); ; {
-		m := guarantee.FindStringSubmatchIndex(rest)
-		if m == nil {
-			break
+	for _, m := range guarantee.FindAllStringSubmatch(string(text), -1) {
+		stated[m[1]] = m[2]
+	}
+	for _, m := range tableRow.FindAllStringSubmatch(string(text), -1) {
+		if stated[m[1]] != "" {
+			stated[m[1]] += "\n" + m[2]
 		}
-		stated[rest[m[2]:m[3]]] = rest[m[4]:m[5]]
-		rest = rest[m[5]:]
 	}
 	all := slices.Collect(maps.Keys(stated))
 	for _, name := range exist {
@@ -115,7 +116,7 @@ func guaranteeTests(tree fs.FS) (names []string, err error) {
 
 func TestGuaranteesReports(t *testing.T) {
 	const test = "func TestG3_LastWins(t *testing.T) {}\n"
-	const good = "- **G3** Promise.\n  Held by `TestG3_LastWins`.\n"
+	const good = "- **G3** Promise.\n\n| G3 | `TestG3_LastWins` |\n"
 	for name, tc := range map[string]struct{ text, src, want string }{
 		"named and there":            {good, test, ""},
 		"tested and not stated":      {good, test + "func TestG15_Restore(", "G15 is not stated"},
