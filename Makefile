@@ -14,9 +14,10 @@ TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
 
-# The release and the commit in one word, such as 0.5.0+2c06cbec. A source without git has only the release.
+# The release and the commit in one word, such as 0.6.0+2c06cbec51d7. A source without git has only the release.
+# The length is fixed because git would choose it by the size of the clone, and a shallow checkout must build the same bytes.
 release := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncagent/internal/cli/version.go)
-version := $(release)$(addprefix +,$(shell git describe --always --dirty --exclude='*' 2>/dev/null))
+version := $(release)$(addprefix +,$(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null))
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
 
 # make test race=-race: with the race detector, which needs a C compiler and five times as long. .ci/run does that.
@@ -52,7 +53,7 @@ licenses = GO='$(GO)' configs/licenses.sh
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
+demo: ## three agents on this machine, a network partition and its healing; leaves nothing behind
 	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
 	@test/demo.sh bin/syncagent
 
