@@ -108,7 +108,7 @@ run cmp tree/certs/web.key web3/files/certs/web.key
 run ls -l web3/files/certs/web.key
 run tail -n 1 web3/reloads
 
-say 'web3 is cut off. Both sides write: different paths, and the same one.'
+say 'A network partition cuts web3 off. Both sides keep writing, also to the same path.'
 run syncagent peers pause --config web3/syncagent.yaml
 await 'web3 is alone' sh -c '! syncagent status -o json --config web3/syncagent.yaml | grep -q "\"connected\": *true"'
 n=0
@@ -126,7 +126,7 @@ echo
 run syncagent get /app/colour --config web3/syncagent.yaml
 echo
 
-say 'It comes back. The last write wins everywhere: web3 wrote red after web1 had written blue, in fewer blocks.'
+say 'The partition heals. The last write wins everywhere: web3 wrote red after web1 wrote blue.'
 run syncagent peers resume --config web3/syncagent.yaml
 await 'all hosts show the same' equal
 for host in web1 web2 web3; do

@@ -34,6 +34,7 @@ const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 func TestReadme(t *testing.T) {
 	network(t, 2, 0).read("README.md",
 		example{begins: "make demo", except: ".ci/run calls both"},
+		example{begins: "# A network partition", except: ".ci/run compares it with the output of the demo"},
 		example{begins: "bin/syncagent playground", except: "test/e2e starts the playground"},
 		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx"},
 		example{begins: "syncagent init --fleet", on: "web1"},
