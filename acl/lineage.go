@@ -6,10 +6,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // A text says in two comments where it comes from. Earlier releases accept comments, and the signature covers them.
@@ -38,8 +39,8 @@ const (
 const MaxLead uint64 = 1 << 32
 
 var (
-	parentLine  = regexp.MustCompile(`^# parent +(\d{1,16}) ([0-9a-f]{64})\s*$`)
-	historyLine = regexp.MustCompile(`^# history((?: (?:[0-9a-f]{8}|\*):\d{1,16})+)\s*$`)
+	parentLine  = lazyregexp.New(`^# parent +(\d{1,16}) ([0-9a-f]{64})\s*$`)
+	historyLine = lazyregexp.New(`^# history((?: (?:[0-9a-f]{8}|\*):\d{1,16})+)\s*$`)
 )
 
 // Lineage says where a text comes from.

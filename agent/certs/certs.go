@@ -17,10 +17,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"syncagent/internal/lazyregexp"
 )
 
 const (
@@ -176,7 +177,7 @@ func faults(dir map[string]File) map[string]string {
 func stem(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
 var (
-	word = regexp.MustCompile(`\pL+|\d+`)
+	word = lazyregexp.New(`\pL+|\d+`)
 	// roles are the words in names of files that say what a file is, and not whose.
 	roles = strings.Fields("key privkey privatekey private priv cert certificate crt cer fullchain full chain chained bundle public pem tls ssl server")
 )

@@ -6,9 +6,10 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // A file is damaged if it has the lines that frame a certificate or key, but no whole block between them. A file that has lost even
@@ -27,9 +28,9 @@ const (
 const blockTypes = `(CERTIFICATE|(?:[A-Z]+ )?PRIVATE KEY)`
 
 var (
-	blockType = regexp.MustCompile(`^` + blockTypes + `$`)
+	blockType = lazyregexp.New(`^` + blockTypes + `$`)
 	// frame matches the first or last line of a block. Those that are quoted or indented belong to a file of another format.
-	frame = regexp.MustCompile(`(?m)^-----(?:BEGIN|END) ` + blockTypes + `-----`)
+	frame = lazyregexp.New(`(?m)^-----(?:BEGIN|END) ` + blockTypes + `-----`)
 )
 
 // kindOf returns what a text has been meant to be, or nothing if it is no PEM file. A script or document may quote a part of a block, so a
@@ -92,7 +93,7 @@ func blank(value []byte) bool {
 }
 
 // webPage matches the beginning of an error page that a download has saved.
-var webPage = regexp.MustCompile(`(?i)^\s*<(?:!doctype html|html)`)
+var webPage = lazyregexp.New(`(?i)^\s*<(?:!doctype html|html)`)
 
 // faultByName returns the fault of a value that cannot be what its name says, whatever the path had before. Kubernetes leaves ca.crt empty
 // if there is no authority to name.

@@ -7,10 +7,8 @@ import (
 	"io/fs"
 	"net"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/goccy/go-yaml/token"
@@ -19,6 +17,7 @@ import (
 	"syncagent/agent/server/listen"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/secret"
 	"syncagent/internal/shell"
@@ -36,7 +35,7 @@ const maxValue = 1 << 30
 
 const wantName = "want 1 to 63 letters, digits, dots, dashes and underscores, not %q"
 
-var namePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`) })
+var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // check collects faults. Those with which an agent starts all the same are added by missing.
 type check struct {
@@ -130,7 +129,7 @@ func (c *Config) Check() Faults {
 }
 
 func (c *Config) check(k *check) {
-	if c.Name != "" && !namePattern().MatchString(c.Name) {
+	if c.Name != "" && !namePattern.MatchString(c.Name) {
 		k.add("name", wantName, c.Name)
 	}
 	if c.DataDir == "" {

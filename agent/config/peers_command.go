@@ -3,14 +3,14 @@ package config
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/shell"
 )
 
 // fileOfConfd matches the placeholders by which a command of confd names its file.
-var fileOfConfd = regexp.MustCompile(`\{\{-?\s*\.(src|dest)\s*-?\}\}`)
+var fileOfConfd = lazyregexp.New(`\{\{-?\s*\.(src|dest)\s*-?\}\}`)
 
 // convertCommand replaces those placeholders in a shell command. Every command but a check finds the new file at its destination.
 //

@@ -5,13 +5,13 @@ import (
 	"encoding"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"syncagent/agent/keys"
 	"syncagent/configs"
+	"syncagent/internal/lazyregexp"
 )
 
 // Write writes the settings as Render gives them to a new file; an existing one is never replaced, then the error
@@ -98,7 +98,7 @@ func (s setting) text() string {
 
 var (
 	// plainWord has only characters that YAML takes literally in these places. A leading 0 could make it octal.
-	plainWord = regexp.MustCompile(`^[A-Za-z1-9/._]([\w/.:-]*[\w/.-])?$`)
+	plainWord = lazyregexp.New(`^[A-Za-z1-9/._]([\w/.:-]*[\w/.-])?$`)
 	yamlWords = strings.Fields("true false yes no on off null y n inf .inf .nan nan")
 )
 

@@ -1,13 +1,12 @@
 package mirrors
 
 import (
-	"regexp"
-
 	"syncagent/agent/api"
+	"syncagent/internal/lazyregexp"
 )
 
 // serviceName matches the names that services can have. They are no paths, so metrics and the status page show them to everybody.
-var serviceName = regexp.MustCompile(`^[\w.:-]{1,100}$`)
+var serviceName = lazyregexp.New(`^[\w.:-]{1,100}$`)
 
 // rename gives each service the first of its names that nothing else on this host claims. Alarms, metrics and commands tell mirrors
 // apart by name alone. The caller holds mu.

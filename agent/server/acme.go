@@ -4,12 +4,12 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/shell"
 )
 
@@ -25,9 +25,9 @@ const (
 )
 
 var (
-	challengeToken = regexp.MustCompile(`^[A-Za-z0-9_-]{1,200}$`)
+	challengeToken = lazyregexp.New(`^[A-Za-z0-9_-]{1,200}$`)
 	// keyThumbprint is what follows the token and a full stop in an answer.
-	keyThumbprint = regexp.MustCompile(`^[A-Za-z0-9_-]{43}$`)
+	keyThumbprint = lazyregexp.New(`^[A-Za-z0-9_-]{43}$`)
 )
 
 // challenge answers the authority from the store, so any host behind a name can, whichever of them asked for the certificate. An

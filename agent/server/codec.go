@@ -3,15 +3,14 @@ package server
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
-	"sync"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"syncagent/agent/api"
+	"syncagent/internal/lazyregexp"
 )
 
 // strictJSON is Connect's JSON codec with two differences: unknown fields are errors, since a misspelt "value" must not
@@ -44,13 +43,11 @@ func (strictJSON) Unmarshal(b []byte, message any) error {
 }
 
 // knownFault is what an error of protojson may say of a body: the rest of it repeats what stands there.
-var knownFault = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`unknown field "\w+"|invalid value for \w+ field \w+|\(line \d+:\d+\)`)
-})
+var knownFault = lazyregexp.New(`unknown field "\w+"|invalid value for \w+ field \w+|\(line \d+:\d+\)`)
 
 // withoutValues says what is wrong with a JSON body and where. Callers print that, and the log has it.
 func withoutValues(err error) error {
-	said := knownFault().FindAllString(err.Error(), -1)
+	said := knownFault.FindAllString(err.Error(), -1)
 	if len(said) == 0 {
 		return errors.New("not the JSON that this call takes")
 	}

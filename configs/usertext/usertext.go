@@ -15,12 +15,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // ErrTooLong is the error of a text over its limit.
@@ -130,7 +131,7 @@ func Typeset(word string) (r rune, found bool) {
 }
 
 // shellVariable is what a shell replaces in the name of a file.
-var shellVariable = regexp.MustCompile(`\$[A-Za-z_{(][^/]*`)
+var shellVariable = lazyregexp.New(`\$[A-Za-z_{(][^/]*`)
 
 // CheckFile returns an error for the name of a file that has what only a shell takes away or replaces: a ~, a variable, quotation
 // marks or a comment. Settings, env files of services and quoted arguments pass no shell. A relative name starts at dir. What exists
@@ -164,7 +165,7 @@ func CheckFile(dir, name string) error {
 }
 
 // wildcardDomain is the name of a certificate for all hosts of a domain. Many programs name its directory so.
-var wildcardDomain = regexp.MustCompile(`(^|/)\*\.([\pL\pN_-]+\.)+[\pL\pN-]{2,}(/|$)`)
+var wildcardDomain = lazyregexp.New(`(^|/)\*\.([\pL\pN_-]+\.)+[\pL\pN-]{2,}(/|$)`)
 
 // Pattern reports whether a path has a wildcard, as shells and other programs know it, and returns the directory above that.
 // Paths here are names, and cover everything below them.

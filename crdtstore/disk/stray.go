@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // ownName matches the names of tables and logs.
-var ownName = regexp.MustCompile(`^(` + hiddenPrefix + `)?[0-9]+\.(sst|mem|vlog)$`)
+var ownName = lazyregexp.New(`^(` + hiddenPrefix + `)?[0-9]+\.(sst|mem|vlog)$`)
 
 // straySuffix is added to the name of a file of another program.
 const straySuffix = ".stray"

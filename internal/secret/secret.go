@@ -6,24 +6,24 @@ package secret
 import (
 	"errors"
 	"os"
-	"regexp"
-	"strings"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // ErrNotAName is the error of CheckFileName. It does not contain the name.
 var ErrNotAName = errors.New("this is a key or certificate itself, not the name of its file")
 
 // forms matches keys as people store them in variables. The text may follow a directory or an @, and may have lost its line breaks.
-var forms = regexp.MustCompile(strings.Join([]string{
-	`-----BEGIN[ A-Z0-9]+-----`, // PEM
-	`LS0tLS1CRUdJTi`,            // PEM in base64, as in a Secret of Kubernetes
-	`(MC4CAQAw|MHcCAQEE|MI[GI][A-Za-z0-9+/]{1,3}(AgEA|IBA))[A-Za-z0-9+/]{40}`, // the body of PEM alone: a DER sequence and its version
-	`(?i:AGE-SECRET-KEY-)\w{20}`,    // an age identity
-	`sat1[\w\s-]{60,}\+[\w\s-]{20}`, // an invitation
-}, "|"))
+var forms = lazyregexp.New(
+	`-----BEGIN[ A-Z0-9]+-----|` + // PEM
+		`LS0tLS1CRUdJTi|` + // PEM in base64, as in a Secret of Kubernetes
+		`(MC4CAQAw|MHcCAQEE|MI[GI][A-Za-z0-9+/]{1,3}(AgEA|IBA))[A-Za-z0-9+/]{40}|` + // the body of PEM alone: a DER sequence and its version
+		`(?i:AGE-SECRET-KEY-)\w{20}|` + // an age identity
+		`sat1[\w\s-]{60,}\+[\w\s-]{20}`, // an invitation
+)
 
 // invitation matches all of an invitation that has no white space.
-var invitation = regexp.MustCompile(`sat1[\w-]{60,}\+[\w-]+`)
+var invitation = lazyregexp.New(`sat1[\w-]{60,}\+[\w-]+`)
 
 // HideInvitations returns a message without the invitations that it quotes.
 func HideInvitations(message string) string { return invitation.ReplaceAllString(message, "(secret)") }

@@ -4,17 +4,18 @@
 package startlimit
 
 import (
-	"regexp"
 	"strings"
+
+	"syncagent/internal/lazyregexp"
 )
 
 const unitName = `([A-Za-z0-9][A-Za-z0-9@_.:-]{0,254})`
 
 var (
 	// starting matches a call of systemctl that may start a unit, with its verb and the unit.
-	starting = regexp.MustCompile(`\bsystemctl(?: +--?[a-z-]+)* +((?:try-)?(?:reload-or-)?restart|start)(?: +--?[a-z-]+)* +['"]?` + unitName)
+	starting = lazyregexp.New(`\bsystemctl(?: +--?[a-z-]+)* +((?:try-)?(?:reload-or-)?restart|start)(?: +--?[a-z-]+)* +['"]?` + unitName)
 	// failedJob matches how systemctl reports that. It names the limit only if the unit had not failed before.
-	failedJob = regexp.MustCompile(`Job for ` + unitName + ` failed( because start of the service was attempted too often)?`)
+	failedJob = lazyregexp.New(`Job for ` + unitName + ` failed( because start of the service was attempted too often)?`)
 )
 
 // Advice returns what to add to the report that a command has failed with files that worked before; empty if systemd has no part in it.

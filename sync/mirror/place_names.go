@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"errors"
-	"regexp"
 
+	"syncagent/internal/lazyregexp"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -12,7 +12,7 @@ import (
 var errBadName = errors.New("a staged file cannot get its name")
 
 // portableName matches what every file system takes. FAT and SMB refuse a colon, for example, and eCryptfs a long name.
-var portableName = regexp.MustCompile(`^[\w.-]{0,127}\w$`)
+var portableName = lazyregexp.New(`^[\w.-]{0,127}\w$`)
 
 // hasDoubtfulName reports whether the file system may refuse the name of a file. That must show before the rest of its write is live.
 func hasDoubtfulName(i plan.Item) bool {

@@ -1,11 +1,12 @@
 package template
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"text/template"
 	"text/template/parse"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // text/template has no limits of its own, so calls that count are added to the parsed template.
@@ -161,4 +162,4 @@ func literal(at parse.Pos, text string) parse.Node {
 }
 
 // added matches the calls of count in an error that quotes a part of the template.
-var added = regexp.MustCompile(` \| _returned "\w+"`)
+var added = lazyregexp.New(` \| _returned "\w+"`)

@@ -7,10 +7,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 )
 
 // This file has what other hosts may learn about a template. They may read its values, but perhaps not its text.
@@ -31,7 +31,7 @@ func (s *Source) TemplateDigest() string {
 }
 
 // place matches where package text/template has found an error. Its errors have no field for that.
-var place = regexp.MustCompile(`:(\d+)(:\d+)?: `)
+var place = lazyregexp.New(`:(\d+)(:\d+)?: `)
 
 // PublicError returns why the last rendering has failed, without quoting the template or naming a path outside its prefix. It is empty
 // if the rendering has succeeded, or if nothing can be said.

@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -27,6 +26,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 )
 
 // Functions names a set of functions. Some have one name in both sets and do something else.
@@ -204,7 +204,7 @@ var unsupported = []struct{ names, asks, instead string }{
 	{"spew_dump spew_printf spew_sdump spew_sprintf", "the memory of the program", `use printf "%#v"`},
 }
 
-var undefined = regexp.MustCompile(`function "(\w+)" not defined`)
+var undefined = lazyregexp.New(`function "(\w+)" not defined`)
 
 func (r *run) parseError(err error) error {
 	text := strings.TrimPrefix(err.Error(), "template: ")
@@ -234,9 +234,9 @@ func (r *run) parseError(err error) error {
 
 var (
 	// quoting matches where text/template puts a value into an error.
-	quoting = regexp.MustCompile(`(?s)(range can't iterate over|can't use) .*`)
+	quoting = lazyregexp.New(`(?s)(range can't iterate over|can't use) .*`)
 	// showing matches what it says of shown, which is not in the template.
-	showing = regexp.MustCompile(`executing .* error calling _shown: `)
+	showing = lazyregexp.New(`executing .* error calling _shown: `)
 )
 
 // runError returns an error of text/template without the values that it quotes.

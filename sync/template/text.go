@@ -9,13 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // Functions of texts. Their errors quote no argument: it may be a secret. Those that can make much of little work out the size
@@ -101,7 +102,7 @@ func indent(spaces int, s string) (string, error) {
 func title(s string) string { return cases.Title(language.Und, cases.NoLower).String(s) }
 
 // wide matches a verb with a width or a precision of four digits.
-var wide = regexp.MustCompile(`%[-+# 0-9.\[\]*]*\d{4}`)
+var wide = lazyregexp.New(`%[-+# 0-9.\[\]*]*\d{4}`)
 
 // printf is that of fmt for formats that cannot make much of little.
 func printf(format string, args ...any) (string, error) {
@@ -125,7 +126,7 @@ func printf(format string, args ...any) (string, error) {
 }
 
 // padded matches the start of a verb up to its last width or precision.
-var padded = regexp.MustCompile(`%[-+# 0-9.\[\]*]*[0-9*]`)
+var padded = lazyregexp.New(`%[-+# 0-9.\[\]*]*[0-9*]`)
 
 // widest returns at least the largest width or precision of a format whose numbers have up to three digits.
 func widest(format string) (width int) {

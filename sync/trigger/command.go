@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -25,6 +24,7 @@ import (
 	"syncagent/internal/stall"
 
 	"golang.org/x/sys/unix"
+	"syncagent/internal/lazyregexp"
 )
 
 const (
@@ -131,7 +131,7 @@ func (c Command) mayBeLine() bool { return len(c.Args) == 1 && strings.ContainsA
 func (c Command) byShell() []string { return []string{"/bin/sh", "-c", c.Args[0]} }
 
 // interpreter matches the programs whose first argument after the options is a script.
-var interpreter = regexp.MustCompile(`^(\.|source|(a|ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php|lua|[gm]?awk|make)$`)
+var interpreter = lazyregexp.New(`^(\.|source|(a|ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php|lua|[gm]?awk|make)$`)
 
 // Texts returns the command and the scripts that it names, up to a size. A script is a text that begins with #!, is executable, or follows
 // an interpreter. Compiled programs and data are left out: a word in them says nothing about what the command does. A script that begins

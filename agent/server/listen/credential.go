@@ -3,9 +3,9 @@ package listen
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"time"
 
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/pause"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 // fromSystemd matches the address from which systemd connects.
-var fromSystemd = regexp.MustCompile(`^@[0-9a-f]+/unit/([^/]+)/([^/]+)$`)
+var fromSystemd = lazyregexp.New(`^@[0-9a-f]+/unit/([^/]+)/([^/]+)$`)
 
 // refusal is too large for a credential, also after any part of one.
 var refusal [maxCredential + 1]byte

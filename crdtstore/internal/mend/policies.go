@@ -2,16 +2,16 @@ package mend
 
 import (
 	"bytes"
-	"regexp"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/internal/lazyregexp"
 )
 
 // signatureLines matches the end of a signed policy.
-var signatureLines = regexp.MustCompile(`(?m)^(signature \S+ \S+\n)+`)
+var signatureLines = lazyregexp.New(`(?m)^(signature \S+ \S+\n)+`)
 
 // takePolicies takes the policies from their second copies and from the rubble, and counts those that are lost: a row a names each.
 func (m *mender) takePolicies(v disk.View) error {

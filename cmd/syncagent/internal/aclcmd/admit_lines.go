@@ -2,7 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"regexp"
 	"strings"
 
 	"filippo.io/edwards25519"
@@ -11,9 +10,10 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/configs/usertext"
+	"syncagent/internal/lazyregexp"
 )
 
-var comment = regexp.MustCompile(`(?m)#.*$`)
+var comment = lazyregexp.New(`(?m)#.*$`)
 
 // identityLines reads the lines of hosts to admit: the arguments, or the text of @FILE or standard input. Each line may be
 // several arguments.

@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"regexp"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/lazyregexp"
 )
 
 // A time that a command prints selects the same version when it is typed back. Versions are dated to the millisecond, so a whole
@@ -15,7 +15,7 @@ const (
 	endOfSecond = time.Second - time.Millisecond
 )
 
-var wholeSecond = regexp.MustCompile(`:\d\d:\d\d($|[^.,])`)
+var wholeSecond = lazyregexp.New(`:\d\d:\d\d($|[^.,])`)
 
 // datedAhead is how far the version that a host shows may be dated in its future, by an author whose clock is ahead.
 const datedAhead = 10 * time.Minute

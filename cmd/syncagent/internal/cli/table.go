@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/printable"
 )
 
@@ -35,7 +35,7 @@ func (o *Output) Paint(c Colour, text string) string {
 // outside can contain it.
 var paintMark = rand.Text()
 
-var painted = regexp.MustCompile(paintMark + `\[[0-9]*m`)
+var painted = lazyregexp.New(paintMark + `\[[0-9]*m`)
 
 // width returns how many columns a cell takes on a terminal.
 func width(cell string) int {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 
 	"syncagent/configs/usertext"
 	"syncagent/internal/filter"
+	"syncagent/internal/lazyregexp"
 )
 
 // VariableOf returns the environment variable of a flag: SYNCAGENT_FLAG for a global flag, and SYNCAGENT_COMMAND_FLAG for a command's
@@ -85,7 +85,7 @@ func wanted(err error) error {
 
 // foreignVariable is a variable that is none of ours. Installers and Kubernetes set some; mirrors, rollouts and tests give others
 // to the commands that they run, and these may call this program. The hooks of ACME clients read SYNCAGENT_CERTS.
-var foreignVariable = regexp.MustCompile(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|CERTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
+var foreignVariable = lazyregexp.New(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|CERTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
 
 // unknownVariables lists the environment variables that look like ours and set nothing, and those that would set something.
 func (env *Env) unknownVariables() (unknown, known []string) {

@@ -3,13 +3,14 @@ package convert
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"syncagent/internal/lazyregexp"
 )
 
-var jsonArray = regexp.MustCompile(`^\[\s*(["{\]]|$)`) // and no section of an INI file
+var jsonArray = lazyregexp.New(`^\[\s*(["{\]]|$)`) // and no section of an INI file
 
 func isConsul(s *start) bool { return jsonArray.Match(s.text) }
 

@@ -3,17 +3,17 @@ package convert
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/lazyregexp"
 )
 
 // assignment is a line of a .env file up to the value.
-var assignment = regexp.MustCompile(`^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)(\s*)=([ \t]*)`)
+var assignment = lazyregexp.New(`^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)(\s*)=([ \t]*)`)
 
 // severalWords matches a line of a shell script with another command or variable after a value without quotation marks.
-var severalWords = regexp.MustCompile(`^\s*export\s[^'"=]*=[^'"]*\s[A-Za-z_]\w*=|;\s*export\s`)
+var severalWords = lazyregexp.New(`^\s*export\s[^'"=]*=[^'"]*\s[A-Za-z_]\w*=|;\s*export\s`)
 
 // readEnv reads lines NAME=VALUE, of which the last counts. Shells, systemd, Docker and the libraries for .env files differ in some
 // values; those are errors. Values that only a shell reads differently get a warning.
@@ -78,10 +78,10 @@ func envValue(blanks, text string) (value, rest string, err error) {
 }
 
 // escapedInQuotes matches what a backslash protects between double quotation marks.
-var escapedInQuotes = regexp.MustCompile("\\\\[\"\\\\$`]")
+var escapedInQuotes = lazyregexp.New("\\\\[\"\\\\$`]")
 
 // braces matches what bash expands in the arguments of export.
-var braces = regexp.MustCompile(`\{.*(,|\.\.).*\}`)
+var braces = lazyregexp.New(`\{.*(,|\.\.).*\}`)
 
 // shellDiffers says how a shell would read a valid value differently, or nothing. Blanks stood around the = before it.
 func shellDiffers(exported bool, blanks, written string) string {
@@ -138,7 +138,7 @@ func closing(text string) int {
 const asItIs = "; put it into single quotes if it is meant as it is"
 
 // remark begins a comment for shells and most libraries, and is a part of the value for systemd and Docker.
-var remark = regexp.MustCompile(`\s#`)
+var remark = lazyregexp.New(`\s#`)
 
 // plainValue returns an error if programs differ in what a value without quotation marks is.
 func plainValue(value string) error {
@@ -180,7 +180,7 @@ func unescape(value string) (string, error) {
 }
 
 // expansion is a variable or command that some programs replace.
-var expansion = regexp.MustCompile(`(^|[^\\])\$[\w{($@*#?!-]`)
+var expansion = lazyregexp.New(`(^|[^\\])\$[\w{($@*#?!-]`)
 
 func refers(value string) error {
 	if expansion.MatchString(value) {

@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/lazyregexp"
 )
 
 // maxVariable is the longest NAME=VALUE that Linux passes to a program (MAX_ARG_STRLEN, less the final zero).
@@ -21,7 +21,7 @@ type UnfitError string
 func (e UnfitError) Error() string { return string(e) }
 
 var (
-	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	variableName = lazyregexp.New(`^[A-Za-z_]\w*$`)
 	underscores  = strings.NewReplacer("/", "_", ".", "_", "-", "_")
 	// backslashes escapes the characters with a meaning between double quotes. They are the same for systemd and POSIX shells.
 	backslashes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`")

@@ -4,9 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"syncagent/internal/lazyregexp"
 )
 
 var (
@@ -92,7 +93,7 @@ func (p *pairs) kvs(d *json.Decoder) (got int, err error) {
 }
 
 // field is a line of etcdctl get -w fields.
-var field = regexp.MustCompile(`^"([A-Za-z]+)" : (.*?)\s*$`)
+var field = lazyregexp.New(`^"([A-Za-z]+)" : (.*?)\s*$`)
 
 // isFields reports whether a text begins as etcdctl writes it with -w fields.
 func isFields(head []byte) bool {

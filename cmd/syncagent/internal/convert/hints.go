@@ -3,7 +3,8 @@ package convert
 import (
 	"archive/tar"
 	"bytes"
-	"regexp"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // putWhole is what to do with a file that is one value.
@@ -47,23 +48,23 @@ func foreign(head []byte) error {
 
 // similarTexts are texts that somebody may take for an import, and the way to import them. The first that matches counts.
 var similarTexts = []struct {
-	is         *regexp.Regexp
+	is         *lazyregexp.Regexp
 	what, hint string
 }{
-	{regexp.MustCompile(`ENC\[AES256_GCM,`), "it is encrypted by SOPS", decryptSOPS},
-	{regexp.MustCompile(`^\{[^{]*"action"(?s:.*)"node"`), "it is a response of etcd's old API, version 2", "extract its values: " +
+	{lazyregexp.New(`ENC\[AES256_GCM,`), "it is encrypted by SOPS", decryptSOPS},
+	{lazyregexp.New(`^\{[^{]*"action"(?s:.*)"node"`), "it is a response of etcd's old API, version 2", "extract its values: " +
 		`jq -c '.. | objects | select(has("key") and has("value")) | {op: "put", path: .key, value}' FILE | syncagent import - PREFIX`},
-	{regexp.MustCompile(`^\{`), "it is a JSON object, but neither a response of etcd nor an export",
+	{lazyregexp.New(`^\{`), "it is a JSON object, but neither a response of etcd nor an export",
 		putWhole + "\nto write a value for each name, add --format yaml, which reads JSON too"},
-	{regexp.MustCompile(`(?m)^\s*(template|exec)\s*\{\s*$(?s:.*)^\s*(source|contents|destination|command)\s*=`), "it configures consul-template",
+	{lazyregexp.New(`(?m)^\s*(template|exec)\s*\{\s*$(?s:.*)^\s*(source|contents|destination|command)\s*=`), "it configures consul-template",
 		"to use its templates with syncagent: syncagent render --from-config FILE\n" + putWhole},
-	{regexp.MustCompile(`(?m)^\[template\]\s*$(?s:.*)^\s*(src|dest)\s*=`), "it is a template resource of confd",
+	{lazyregexp.New(`(?m)^\[template\]\s*$(?s:.*)^\s*(src|dest)\s*=`), "it is a template resource of confd",
 		"to use its template with syncagent: syncagent render --from-config FILE\n" + putWhole},
-	{regexp.MustCompile(`^(export\s+)?[A-Za-z_][\w.-]*=\S*`), "it has lines NAME=VALUE, which can be one value or many",
+	{lazyregexp.New(`^(export\s+)?[A-Za-z_][\w.-]*=\S*`), "it has lines NAME=VALUE, which can be one value or many",
 		"to write a value for each name, add --format env\n" + putWhole},
-	{regexp.MustCompile(`^(---\s+)?["']?[A-Za-z_/][\w./-]*["']?:(\s|$)`), "it is YAML, which can be one value or many",
+	{lazyregexp.New(`^(---\s+)?["']?[A-Za-z_/][\w./-]*["']?:(\s|$)`), "it is YAML, which can be one value or many",
 		"to write a value for each name, add --format yaml\n" + putWhole},
-	{regexp.MustCompile(`^"?/?[\w./-]+"?[,;\t][^\n]*\n"?/?[\w./-]+"?[,;\t]`), "it looks like CSV",
+	{lazyregexp.New(`^"?/?[\w./-]+"?[,;\t][^\n]*\n"?/?[\w./-]+"?[,;\t]`), "it looks like CSV",
 		"to write a value for each line with a path and a value:\n" +
 			`python3 -c 'import csv, json, sys; [print(json.dumps({"op": "put", "path": r[0], "value": r[1]})) for r in csv.reader(sys.stdin)]' < FILE | syncagent import - PREFIX` +
 			"\n" + putWhole},
@@ -72,7 +73,7 @@ var similarTexts = []struct {
 const decryptSOPS = "decrypt it first: sops -d FILE | syncagent import - PREFIX"
 
 // comments are the lines before the first that says what a text is.
-var comments = regexp.MustCompile(`^(\s*(#|//)[^\n]*(\n|$)|\s+)*`)
+var comments = lazyregexp.New(`^(\s*(#|//)[^\n]*(\n|$)|\s+)*`)
 
 // unknown returns the error for an input whose format is not recognised.
 func unknown(s *start) error {

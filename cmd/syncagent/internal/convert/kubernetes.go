@@ -7,10 +7,11 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v2"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // kubeObject is an object of Kubernetes that holds values, or a list of them. YAML reads a number without quotes as it is written.
@@ -32,8 +33,8 @@ type kubeMeta struct {
 }
 
 var (
-	kubeVersion = regexp.MustCompile(`(?m)^apiVersion:`)
-	kubeKind    = regexp.MustCompile(`(?m)^[ -]*kind:`) // a list names its own at its end
+	kubeVersion = lazyregexp.New(`(?m)^apiVersion:`)
+	kubeKind    = lazyregexp.New(`(?m)^[ -]*kind:`) // a list names its own at its end
 )
 
 func isKubernetes(s *start) bool {

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/internal/lazyregexp"
 )
 
 // maxObject bounds the text of one object, which is held in memory. A value of 64 MiB, the most that agents accept by default, has 86 MiB
@@ -108,7 +108,7 @@ func (o *object) cut(begin int) {
 	o.text = append(o.text[:begin], o.text[begin+n:]...)
 }
 
-var base64Key = regexp.MustCompile(`"value_base64"\s*:\s*"$`)
+var base64Key = lazyregexp.New(`"value_base64"\s*:\s*"$`)
 
 // pass passes the value of the object on.
 func (o *object) pass(fn func(*Value) error) error {

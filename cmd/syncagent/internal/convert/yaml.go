@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/oddspace"
 )
 
@@ -304,7 +304,7 @@ func scalarText(n *yaml.Node) (string, error) {
 }
 
 // quoted are the parts of errors about YAML that quote a value.
-var quoted = regexp.MustCompile("`[^`]*`|(anchor|alias) '[^']*'")
+var quoted = lazyregexp.New("`[^`]*`|(anchor|alias) '[^']*'")
 
 // badYAML describes an error without the values that it quotes.
 func badYAML(err error, input []byte) error {

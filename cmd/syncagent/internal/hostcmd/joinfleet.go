@@ -4,7 +4,6 @@ package hostcmd
 
 import (
 	"cmp"
-	"regexp"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -12,6 +11,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 )
 
 // A host usually takes the file of `init --fleet` as its configuration. A container cannot, if that file is a read-only secret: the
@@ -21,7 +21,7 @@ import (
 const maxFleetFile = 1 << 20
 
 // networkLine matches a line that every configuration has, and no token.
-var networkLine = regexp.MustCompile(`(?m)^network:`)
+var networkLine = lazyregexp.New(`(?m)^network:`)
 
 // isConfiguration reports whether a file is a configuration. It reads no pipe, which could be read only once.
 func isConfiguration(file string) bool {

@@ -4,16 +4,16 @@ package hostcmd
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/shell"
 )
 
 // oneLineBootstrap matches the setting bootstrap as init writes it: whole, on a line of its own.
-var oneLineBootstrap = regexp.MustCompile(`(?m)^bootstrap:[ \t]+(\[.*\]|[^\s\[#>|])`)
+var oneLineBootstrap = lazyregexp.New(`(?m)^bootstrap:[ \t]+(\[.*\]|[^\s\[#>|])`)
 
 // firstBootstrap returns the bootstrap list of a host that joins with the given addresses. They replace a list on one line, as in every
 // release, since scripts may leave a placeholder there. A list in any other style stays, and gains them.

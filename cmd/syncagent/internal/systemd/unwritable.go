@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +16,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
@@ -86,7 +86,7 @@ type sandbox struct {
 }
 
 // listedWord matches an item of a list of `systemctl show`, which quotes those with spaces.
-var listedWord = regexp.MustCompile(`"[^"]*"|\S+`)
+var listedWord = lazyregexp.New(`"[^"]*"|\S+`)
 
 // sandboxOf reads the output of `systemctl show`.
 func sandboxOf(shown string) sandbox {

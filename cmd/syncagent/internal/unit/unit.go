@@ -17,6 +17,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/shell"
 	"syncagent/sync/template"
 )
@@ -40,7 +41,7 @@ var (
 	State       = "/var/lib/syncagent-mirror" // has the state of each mirror
 	RenderState = "/var/lib/syncagent-render" // and of each template
 	// Hidden matches the directories that the units hide from their commands, or have of their own.
-	Hidden = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)(/|$)`)
+	Hidden = lazyregexp.New(`^/(home|root|run/user|tmp|var/tmp)(/|$)`)
 )
 
 // GroupMark is the first line in the file of a service that is OfGroup.
@@ -67,14 +68,14 @@ func OwnName() string {
 }
 
 var (
-	validName = regexp.MustCompile(`^[\w.][\w.-]{0,99}$`)
+	validName = lazyregexp.New(`^[\w.][\w.-]{0,99}$`)
 	// refused are characters for which systemd leaves out a variable.
-	refused = regexp.MustCompile(`[^\P{C}\t\n]|\x{FFFD}`)
+	refused = lazyregexp.New(`[^\P{C}\t\n]|\x{FFFD}`)
 	// special are the characters with a meaning between double quotation marks, for systemd as for shells.
-	special = regexp.MustCompile("[\"\\\\$`]")
+	special = lazyregexp.New("[\"\\\\$`]")
 	// assignment is a variable as Text writes it. Its value may have several lines.
-	assignment = regexp.MustCompile(`(?ms)^(\w+)="((?:[^"\\]|\\.)*)"$`)
-	escaped    = regexp.MustCompile("\\\\([\"\\\\$`])")
+	assignment = lazyregexp.New(`(?ms)^(\w+)="((?:[^"\\]|\\.)*)"$`)
+	escaped    = lazyregexp.New("\\\\([\"\\\\$`])")
 )
 
 // unitTypes are the endings by which systemctl recognises a whole unit name. It would not add .service to them.

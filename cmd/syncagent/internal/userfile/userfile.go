@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"syncagent/agent/keys"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/lazyregexp"
 )
 
 // KeepMode is the mode that keeps the mode, owner and group of the existing file. An agent may need them to read it.
@@ -40,7 +40,7 @@ type File struct {
 }
 
 // ownOutput names the files that this process has open, such as /dev/stdout. They may be regular.
-var ownOutput = regexp.MustCompile(`^(/dev/(stdout|stderr|fd/\d+)|/proc/self/fd/\d+)$`)
+var ownOutput = lazyregexp.New(`^(/dev/(stdout|stderr|fd/\d+)|/proc/self/fd/\d+)$`)
 
 // Create starts a file that will replace a regular file or the target of a link. It opens devices and pipes directly.
 func Create(name string, mode fs.FileMode) (*File, error) {

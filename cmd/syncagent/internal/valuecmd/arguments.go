@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -15,6 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/shell"
 )
 
@@ -87,7 +87,7 @@ func valueOf(env *cli.Env, arg string) (small []byte, large io.Reader, mode fs.F
 	return small, large, mode, err
 }
 
-var beginsVersion = regexp.MustCompile(`^[0-9a-f]{16}(-[0-9a-f]{0,64})?$`)
+var beginsVersion = lazyregexp.New(`^[0-9a-f]{16}(-[0-9a-f]{0,64})?$`)
 
 // wholeVersion returns the version of a path that begins with text, as tables show it, or "" if the path has none. If it cannot
 // tell, it returns the text, and the agent judges it.

@@ -10,13 +10,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
@@ -191,8 +191,8 @@ func (j *Job) compares(text string) bool {
 }
 
 var (
-	comment  = regexp.MustCompile(`(?m)(^|\s)#.*$`)
-	sudoWord = regexp.MustCompile(`(^|[^\w.%-])sudo($|[^\w./:-])`)
+	comment  = lazyregexp.New(`(?m)(^|\s)#.*$`)
+	sudoWord = lazyregexp.New(`(^|[^\w.%-])sudo($|[^\w./:-])`)
 )
 
 func needsSudo(texts []string) bool {
