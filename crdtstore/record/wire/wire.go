@@ -6,6 +6,7 @@
 package wire
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base32"
@@ -13,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/mr-tron/base58"
 )
@@ -145,10 +147,13 @@ func ChunkList[ID ~[32]byte](size uint64, chunks []ID) []byte {
 	return b
 }
 
+// chunkBuffers keeps a small value, and the end of a large one, from allocating a whole chunk.
+var chunkBuffers = sync.Pool{New: func() any { return new([ChunkSize]byte) }}
+
 // ReadChunk reads the next chunk of a value: ChunkSize bytes, fewer only at its end, none after it. An error of r is
 // never taken for the end, so a value that breaks off is not a shorter one.
 func ReadChunk(r io.Reader) ([]byte, error) {
-	chunk := make([]byte, ChunkSize)
+	chunk := chunkBuffers.Get().(*[ChunkSize]byte) //nolint:forcetypeassert // it has nothing else
 	n := 0
 	for n < len(chunk) {
 		k, err := r.Read(chunk[n:])
@@ -160,7 +165,11 @@ func ReadChunk(r io.Reader) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return chunk[:n], nil
+	if n == ChunkSize {
+		return chunk[:], nil
+	}
+	defer chunkBuffers.Put(chunk)
+	return bytes.Clone(chunk[:n]), nil
 }
 
 // AppendWrite adds the beginning of a write. Author is empty where another record names it.
