@@ -159,6 +159,10 @@ func (s *Service) Download(ctx context.Context, r *connect.Request[apiv1.Downloa
 	defer content.Close() //nolint:errcheck // read only
 	message := &apiv1.DownloadResponse{Entry: EntryOf(&item, s.Store.Policy())}
 	message.Entry.Value = nil
+	if item.Chunks == nil && !item.Damaged { // a small value is in memory already, and needs no buffer
+		message.Data = item.Value
+		return stream.Send(message)
+	}
 	for ctx.Err() == nil {
 		message.Data, err = record.ReadChunk(content)
 		if err != nil {
