@@ -165,7 +165,7 @@ func (l *eventLine) write(b []byte) error {
 // keepAlive shows that the watch is there while nothing happens. It calls dead when nobody takes that any more.
 func (l *eventLine) keepAlive(ctx context.Context, dead func()) {
 	sign := "" // the header is enough at first
-	for delay := firstSignOfLife; pause.For(ctx, delay); delay = signOfLife {
+	for delay := firstSignOfLife; pause.For(ctx, delay); delay = pause.ToBeat(signOfLife) {
 		if l.events {
 			sign = ":\n\n"
 		}

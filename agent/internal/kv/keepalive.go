@@ -32,7 +32,8 @@ func (s *Service) watchKeptAlive(ctx context.Context, r *apiv1.WatchRequest, out
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	alive.Go(func() {
-		for pause.For(ctx, SignOfLife) {
+		// All watches share one wake-up. Only the first wait has the full length, so that a refusal can still set the header.
+		for delay := SignOfLife; pause.For(ctx, delay); delay = pause.ToBeat(SignOfLife) {
 			if send(&apiv1.WatchResponse{}) != nil {
 				cancel()
 			}
