@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"syncagent/cmd/syncagent/internal/memory"
 	"syncagent/internal/children"
 	"syncagent/internal/logpipe"
 	"syncagent/internal/pause"
@@ -16,7 +17,8 @@ import (
 )
 
 // BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger or reading a file. Afterwards the reader
-// of standard error can neither end the process nor block it, timers wake it less often, and process 1 reaps orphans until ctx ends.
+// of standard error can neither end the process nor block it, timers wake it less often, unused memory returns to the host,
+// and process 1 reaps orphans until ctx ends.
 func (env *Env) BecomeDaemon(ctx context.Context) {
 	go children.ReapOrphans(ctx)
 	if _, isFile := env.RawStderr.(*os.File); !isFile {
@@ -24,6 +26,7 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 	}
 	pause.ShiftBeats()
 	timerslack.Widen()
+	go memory.Tidy(ctx)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)
 	env.RawStderr, env.Stderr = log, printable.Writer{To: log}

@@ -83,7 +83,6 @@ func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) err
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	memory.Limit()
-	go memory.Tidy(ctx)
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)

@@ -1,19 +1,15 @@
-// Package memory keeps the process of `syncagent agent` small. It changes the garbage collector of the whole process, so package agent,
+// Package memory keeps the processes of agents and services small. It changes the garbage collector of the whole process, so package agent,
 // which other programs embed, does not use it.
 package memory
 
 import (
-	"context"
 	"os"
 	"runtime"
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"sync"
-	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-
-	"syncagent/internal/pause"
 )
 
 // garbageBytes is how much garbage may gather between two collections.
@@ -54,45 +50,6 @@ func pace() {
 func collectAt(live uint64) int {
 	return int(max(5, min(50, 100*garbageBytes/max(live, 1))))
 }
-
-const (
-	tidyInterval = 10 * time.Second
-	busyBytes    = 16 << 20 // allocated in one interval; an idle agent stays far below
-)
-
-// Tidy gives memory back to the host when a busy time is over. By itself the runtime keeps what an import needed for
-// minutes, as nothing is allocated that would make it collect. With GOGC=off it forces no collection.
-func Tidy(ctx context.Context) {
-	if os.Getenv("GOGC") == "off" {
-		return
-	}
-	var t tidy
-	for pause.ForBeat(ctx, tidyInterval) {
-		if t.due(allocated()) {
-			debug.FreeOSMemory()
-		}
-	}
-}
-
-// tidy decides when to give memory back: in the first quiet interval after a busy one.
-type tidy struct {
-	last uint64 // bytes allocated since the start, at the last look
-	busy bool
-}
-
-func (t *tidy) due(allocated uint64) bool {
-	delta := allocated - t.last
-	t.last = allocated
-	if delta > busyBytes {
-		t.busy = true
-		return false
-	}
-	was := t.busy
-	t.busy = false
-	return was
-}
-
-func allocated() uint64 { return read("/gc/heap/allocs:bytes") }
 
 // read returns a metric of the runtime.
 func read(name string) uint64 {

@@ -9,20 +9,6 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-func TestTidyAfterABusyTime(t *testing.T) {
-	var d tidy
-	total := uint64(0)
-	for i, step := range []struct {
-		bytes uint64
-		due   bool
-	}{{1, false}, {busyBytes + 1, false}, {busyBytes * 3, false}, {5, true}, {5, false}, {busyBytes, false}, {busyBytes + 1, false}, {0, true}} {
-		total += step.bytes
-		if got := d.due(total); got != step.due {
-			t.Errorf("step %d: %v", i, got)
-		}
-	}
-}
-
 func TestHeapLimit(t *testing.T) {
 	for allowed, want := range map[uint64]int64{300 << 20: 200 << 20, 8 << 30: 512 << 20, math.MaxUint64: 512 << 20} {
 		if got := heapLimit(memlimit.Limit(allowed)); got != want {
