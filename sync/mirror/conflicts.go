@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -174,9 +173,8 @@ func (c *conflicts) repeatedBases(ctx context.Context, found []clash) (map[strin
 	}
 	repeated := map[string]bool{}
 	_, err := c.fetcher.fetch(ctx, items, func(i plan.Item, _ File, r io.Reader) error {
-		sum := sha256.New()
-		_, unread := io.Copy(sum, r)
-		repeated[i.Path] = unread == nil && plan.Hash(sum.Sum(nil)) == i.Base.Hash
+		hash, _, unread := hashContent(r)
+		repeated[i.Path] = unread == nil && hash == i.Base.Hash
 		return nil
 	})
 	return repeated, err

@@ -42,18 +42,24 @@ func (fe *fetcher) fetch(ctx context.Context, items []plan.Item, fn func(i plan.
 	return gone, nil
 }
 
+// hashContent returns the hash and the size of a value. Most are small, and io.Copy would allocate 32 KiB for each.
+func hashContent(r io.Reader) (plan.Hash, int64, error) {
+	sum := sha256.New()
+	size, err := io.CopyBuffer(sum, r, make([]byte, 2<<10))
+	return plan.Hash(sum.Sum(nil)), size, err
+}
+
 // SameContent returns the paths of the items whose file has the content that the source has.
 func (fe *fetcher) SameContent(ctx context.Context, items []plan.Item) (layout.Set, error) {
 	same := layout.Set{}
 	items = slices.DeleteFunc(slices.Clone(items), func(i plan.Item) bool { return i.OnDisk.Kind != plan.Regular })
 	for some := range slices.Chunk(items, chunkFiles) {
 		_, err := fe.fetch(ctx, some, func(i plan.Item, _ File, r io.Reader) error {
-			sum := sha256.New()
-			n, err := io.Copy(sum, r)
+			hash, n, err := hashContent(r)
 			if err != nil {
 				return fe.todo.fail(i.Path, err)
 			}
-			i.Base, i.HasBase = plan.Base{Hash: plan.Hash(sum.Sum(nil)), Size: n}, true
+			i.Base, i.HasBase = plan.Base{Hash: hash, Size: n}, true
 			if err := fe.dir.files().Observe(&i); err != nil {
 				return fe.todo.fail(i.Path, err)
 			}
