@@ -145,10 +145,11 @@ func lookAtManyHosts(browser context.Context, t *testing.T, folder string) {
 		t.Fatal(err)
 	}
 	awaitScript(browser, t, `live.textContent == "live" && document.title.startsWith("hub1: alarm on 32 hosts, 3 away, 1 behind")`)
-	awaitScript(browser, t, `["web99 last heard 3 days ago", "certs: /etc/ssl/synced: read-only"].every((text) => alarms.innerText.includes(text))`)
+	awaitScript(browser, t, `["web99 last heard 3 days ago", "certs: the check refused it"].every((text) => alarms.innerText.includes(text))`)
 	for _, width := range []int{1000, 800, 390} {
 		takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("hosts-%d.png", width)), width, "light")
 		awaitScript(browser, t, `alarms.getBoundingClientRect().bottom < 660`) // the first screen of a phone
+		awaitScript(browser, t, `[...alarms.querySelectorAll(".text")].every((e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight)`)
 	}
 
 	const shown = `[...document.querySelectorAll(".host b, .hosts td:first-child")].filter((e) => e.checkVisibility()).map((e) => e.textContent).join()`
@@ -160,6 +161,7 @@ func lookAtManyHosts(browser context.Context, t *testing.T, folder string) {
 	filterBy("no such host", "")
 	filterBy("web02", "web02")
 	filterBy("DISK", "web21,web21")
+	filterBy("tls.crt", n.names[3]+","+n.names[3]) // only the open row shows the path
 	filterBy("nginx web69", "web69,web69")
 	s.service.Alarms.Raise("paused", "", "m")
 	awaitScript(browser, t, `document.title.includes("33 hosts") && alarms.querySelector("details").open && `+shown+` == "web69,web69"`)
@@ -277,9 +279,8 @@ func (n *bigNetwork) Report(_ context.Context, peer record.PublicKey) ([]byte, e
 			r.LostS[binary.BigEndian.Uint64(n.keys[96+j][:])] = seconds
 		}
 	case i == 3:
-		r.Alarms = []*apiv1.Alarm{
-			{Code: "mirror-failing", Subject: "certs", Message: "/etc/ssl/synced: read-only file system", Prefix: "/certs", Since: ago(5 * time.Hour)},
-		}
+		const message = "mirror /etc/ssl/synced: some paths could not be mirrored: 1, first /certs/tls.crt: the check refused it: exit status 1"
+		r.Alarms = []*apiv1.Alarm{{Code: "mirror-incomplete", Subject: "certs", Message: message, Prefix: "/certs", Since: ago(5 * time.Hour)}}
 	case i == 20:
 		r.Alarms = []*apiv1.Alarm{{Code: "disk-full", Message: "less than 256MiB are free", Prefix: "/", Since: ago(time.Hour)}}
 	case i == 11:

@@ -19,7 +19,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/printable"
 )
 
@@ -47,7 +46,7 @@ var pageTemplate = sync.OnceValue(func() *template.Template {
 		"tail":    endOf,
 		"trigger": triggerState,
 		"mirror":  mirrorLevel,
-		"held":    heldBecause,
+		"cause":   func(why string) string { return causeTexts[why] },
 	}).Parse(pageFile("page.html")))
 })
 
@@ -153,7 +152,7 @@ func (v *pageData) judge() {
 	case alarm.DiskHangs(v.StatusResponse):
 		v.State, v.Explanation = "waiting", "Its disk has not finished a write for more than ten seconds."
 	case !v.GetReady():
-		v.State, v.Explanation = "starting", "It does not serve yet, or no longer."
+		v.State, v.Explanation = "starting", "The agent is starting or stopping."
 	case v.GetPolicySerial() == 0:
 		v.State, v.Explanation = "unadmitted", "It has no policy yet: nothing can be read or written; "+wayToPolicy(v.StatusResponse)
 	case v.GetPaused():
@@ -163,9 +162,9 @@ func (v *pageData) judge() {
 	case len(v.GetPeers()) == 0:
 		v.State, v.Explanation = "single", "It knows no other agent."
 	case v.Connected == 0:
-		v.State, v.Explanation = "alone", "None of its peers is connected: it works with what it has."
+		v.State, v.Explanation = "alone", "None of its peers is connected: it works with its local data."
 	case equal < v.Connected || v.GetMissingEntries() > 0 || v.GetPending() > 0:
-		v.State, v.Explanation = "syncing", "Some peers have something else, for now."
+		v.State, v.Explanation = "syncing", "It is still exchanging changes with some peers."
 	default:
 		v.State, v.Level, v.Explanation = "synced", "ok", "All connected peers have the same blocks."
 	}
@@ -213,23 +212,6 @@ func (p *pageHost) describe(h *apiv1.Host) {
 func (p *pageHost) setAlarms(alarms []*apiv1.Alarm) {
 	p.alarms = alarms
 	p.State, p.Level = "alarm", "bad"
-}
-
-// heldBecause says why a mirror is held, in words that name no path.
-func heldBecause(m *apiv1.Mirror) string {
-	switch m.GetCause() {
-	case cause.Removals:
-		return "too many files would be removed at once"
-	case cause.Retained:
-		return "its files are no longer in the store, but nobody deleted them"
-	case cause.NoRoom:
-		return "its change waits for a large file, and the disk has no room for that"
-	case cause.Edited:
-		return "a local edit or removal stays, because the check fails if it is undone"
-	case cause.Stopped:
-		return "another host has stopped the change"
-	}
-	return ""
 }
 
 // CommandFails reports whether a command of a mirror keeps failing. The state of the mirror is only about its files.

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
-	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -21,15 +20,17 @@ const (
 
 // pageProblem is a row at the top of the page: one problem, and all hosts that have it.
 type pageProblem struct {
-	Kind, Level string // Kind is the code of an alarm, or the state of a host
-	Text, Hint  string
-	Hosts       []pageCase // one case of each host, the latest first
-	Variants    []pageCase // all cases, if their texts differ
+	Kind, Level  string // Kind is the code of an alarm, or the state of a host
+	Text         string
+	Detail, Hint string     // shown when the row is open
+	Hosts        []pageCase // one case of each host, the latest first
+	Variants     []pageCase // all cases, if their texts differ
 }
 
 // pageCase is a problem of one host.
 type pageCase struct {
 	Host, Text string
+	Detail     string
 	Subject    string    // in place of a text that the viewer may not see. It is known of this host only, and must not part a row
 	Since      time.Time // zero: not known
 
@@ -50,8 +51,8 @@ func (p pageProblem) Oldest() pageCase { return p.Hosts[len(p.Hosts)-1] }
 
 // stateProblems are the states of a host that are a problem without an alarm.
 var stateProblems = map[string]struct{ text, hint string }{
-	"away":   {"not reached, not even through other hosts", "check that its agent runs, then run syncagent doctor there"},
-	"silent": {"connected, but did not answer in time", "if this lasts, check its load and its line"},
+	"away":   {"unreachable, even through other hosts", "check that its agent runs, then run syncagent doctor there"},
+	"silent": {"connected, but did not answer in time", "if this lasts, check its load and its network link"},
 	"behind": {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
 }
 
@@ -62,12 +63,10 @@ const hiddenMessage = "for the message, run syncagent hosts -l, or syncagent sta
 func (p *pageHost) cases() (all []pageCase) {
 	for _, a := range p.alarms {
 		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", hint: a.GetHint()}
+		c.Text, c.Detail = alarmText(a)
 		if a.GetMessage() == "" {
 			c.Subject = a.GetSubject()
-			c.Text = alarmcode.Of(a.GetCode()).Means
 			c.hint = strings.TrimSuffix(hiddenMessage+"; then: "+c.hint, "; then: ")
-		} else {
-			c.Text = strings.TrimPrefix(a.GetSubject()+": "+a.GetMessage(), ": ")
 		}
 		all = append(all, c)
 	}
@@ -95,10 +94,11 @@ func problemsOf(hosts []pageHost) (rows []pageProblem) {
 		all = append(all, h.cases()...)
 	}
 	for _, ofKind := range groupCases(all, func(c pageCase) string { return c.kind }) {
-		variants := groupCases(ofKind, func(c pageCase) string { return c.Text + "\n" + c.hint })
+		variants := groupCases(ofKind, func(c pageCase) string { return c.Text + "\n" + c.Detail + "\n" + c.hint })
 		if len(variants) > maxVariants {
 			row := newProblem(ofKind)
 			row.Text = fmt.Sprintf("%d different messages, such as: %s", len(variants), row.Text)
+			row.Detail = "" // each variant has its own
 			row.Variants = ofKind
 			rows = append(rows, row)
 			continue
@@ -138,7 +138,7 @@ func newProblem(cases []pageCase) pageProblem {
 	minute := func(c pageCase) time.Time { return c.Since.Truncate(time.Minute) } // so that hosts with one cause keep their order
 	slices.SortStableFunc(hosts, func(a, b pageCase) int { return minute(b).Compare(minute(a)) })
 	first := hosts[0]
-	return pageProblem{Kind: first.kind, Level: first.level, Text: first.Text, Hint: first.hint, Hosts: hosts}
+	return pageProblem{Kind: first.kind, Level: first.level, Text: first.Text, Detail: first.Detail, Hint: first.hint, Hosts: hosts}
 }
 
 // countProblems puts the numbers of hosts with a problem into the badge, after what judge has found about this host.

@@ -42,7 +42,7 @@
       const named = variants.filter((variant) => !variant.hidden).map((variant) => variant.firstChild.textContent);
       for (const host of hosts) {
         const name = host.firstChild;
-        host.hidden = variants.length > 0 ? !named.includes(name.textContent) : !matches(kind, name, issue.querySelector(".text"));
+        host.hidden = variants.length > 0 ? !named.includes(name.textContent) : !matches(kind, name, ...all(".text, .detail", issue));
       }
       issue.hidden = hosts.every((host) => host.hidden);
     }
