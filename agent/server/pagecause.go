@@ -1,13 +1,12 @@
 package server
 
 import (
-	"regexp"
 	"strings"
-	"sync"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
+	"syncagent/internal/lazyregexp"
 )
 
 // causeTexts are for every viewer. They name no path, and reveal no more than the hint for the cause, which is public.
@@ -39,9 +38,7 @@ var causeTexts = map[string]string{
 
 // preamble matches what a message says before its cause: which mirror failed, how many paths it concerns, or what the agent does now.
 // Scripts read the messages and older hosts send them, so the page shortens them. A message of another form is shown whole.
-var preamble = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(mirror [^:]+: )?(halted: |[^:]+: \d+, first /.*?: |[^:;]+ stay in (force|use): )?`)
-})
+var preamble = lazyregexp.New(`^(mirror [^:]+: )?(halted: |[^:]+: \d+, first /.*?: |[^:;]+ stay in (force|use): )?`)
 
 // alarmText returns the text of an alarm's closed row, which begins with the cause if that is known, and what the open row adds.
 func alarmText(a *apiv1.Alarm) (text, detail string) {
@@ -53,7 +50,7 @@ func alarmText(a *apiv1.Alarm) (text, detail string) {
 		kind := alarmcode.Of(a.GetCode())
 		return kind.Means, kind.Detail
 	}
-	text = preamble().ReplaceAllString(message, "")
+	text = preamble.ReplaceAllString(message, "")
 	if text != message {
 		detail = message
 	}
