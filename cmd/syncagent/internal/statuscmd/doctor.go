@@ -30,7 +30,7 @@ func Doctor(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "doctor [PEER]",
 		SuggestFor: []string{"diagnose", "debug", "validate", "verify", "compare", "cmp"},
-		Short:      "Troubleshoot this host, or find out why a peer has different data",
+		Short:      "Troubleshoot this host, or compare its data with a peer",
 		Long: `Check this host for common problems, without changing anything. The checks cover the configuration,
 keys and their file permissions, the agent and its alarms, the disk, clock skew, the policy, mirrors
 and triggers. To find firewall and MTU problems, doctor dials every bootstrap address over TCP or UDP,
