@@ -53,7 +53,7 @@ func (t *tidy) due(allocated, live uint64) bool {
 		t.wasBusy = true
 		return false
 	}
-	worthwhile := allocated-t.tidiedAt > live/8
+	worthwhile := allocated-t.tidiedAt > live/16
 	return t.wasBusy || (worthwhile && t.debt <= 0)
 }
 

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// tidyings returns the intervals that end with a tidying, if each allocates so many MiB beside 16 MiB that are in use.
+// tidyings returns the intervals that end with a tidying, if each allocates so many MiB beside 32 MiB that are in use.
 func tidyings(cost time.Duration, mebibytes []uint64) (intervals []int) {
 	var t tidy
 	var allocated uint64
 	for i, n := range mebibytes {
 		allocated += n << 20
-		if t.due(allocated, 16<<20) {
+		if t.due(allocated, 32<<20) {
 			t.done(cost)
 			intervals = append(intervals, i)
 		}
