@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
+	"syncagent/internal/keyhint"
 	"syncagent/internal/secret"
-	"syncagent/internal/shell"
 )
 
 // Target says where an agent is, and with which files client and agent prove to each other who they are.
@@ -90,7 +90,7 @@ func (t Target) certificate() (*tls.Certificate, error) {
 	if err := keys.CheckMode(t.Key); err != nil {
 		e := api.Errorf(api.CodeBadKeyFile, "key file: %w", err)
 		if !errors.Is(err, secret.ErrNotAName) {
-			e.Hint = "chmod 600 " + shell.Quote(t.Key)
+			e.Hint = keyhint.Exposed(t.Key)
 		}
 		return nil, e
 	}

@@ -20,8 +20,8 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record/wire"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/keyhint"
 	"syncagent/internal/secret"
-	"syncagent/internal/shell"
 )
 
 // Block is the type of the PEM block of a key: PKCS#8, RFC 5958, as openssl genpkey -algorithm ed25519 writes it.
@@ -61,7 +61,7 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 	case err != nil:
 		e := &api.Error{Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("read key file: %v", err)}
 		if errors.Is(err, fs.ErrPermission) {
-			e.Hint = "run this as the owner of the key: root, or the agent's user"
+			e.Hint = keyhint.UnreadableIdentity(file)
 		}
 		return nil, e
 	case len(text) == 0 && !info.Mode().IsRegular():
@@ -72,7 +72,7 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 		return nil, &api.Error{
 			Code:    api.CodeBadKeyFile,
 			Message: fmt.Sprintf("key file %s has mode %04o: others than its owner can use it", file, info.Mode().Perm()),
-			Hint:    "chmod 600 " + shell.Quote(file) + "; if someone may have read it, make a new identity",
+			Hint:    keyhint.ExposedIdentity(file),
 		}
 	}
 	all, err := parseKeys(usertext.Clean(text))

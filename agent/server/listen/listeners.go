@@ -30,8 +30,8 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
+	"syncagent/internal/keyhint"
 	"syncagent/internal/pause"
-	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 )
 
@@ -276,7 +276,7 @@ func tokenIn(file string) (string, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return bad(err, "make the file, or take the key out")
 		}
-		return bad(err, "chmod 600 "+shell.Quote(file))
+		return bad(err, keyhint.Exposed(file))
 	}
 	text, err := usertext.ReadFile(file, maxToken)
 	if err != nil && !errors.Is(err, usertext.ErrTooLong) {
