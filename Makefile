@@ -48,7 +48,7 @@ gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.
 licenses = GO='$(GO)' configs/licenses.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all system hosts kernel lint fuzz simulate chaos crowd faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
+.PHONY: help demo test test-all system hosts containers kernel lint fuzz simulate chaos crowd faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -77,6 +77,9 @@ hosts: deb ## the package on real Debian hosts, where the examples of the docume
 
 kernel: ## the tests of a check's private view on Debian 12's Linux 6.1 in qemu, with and without root
 	GO='$(GO)' test/kernel.sh
+
+containers: ## the recipes of docs/containers.md with Debian's Docker and podman (root); CLUSTER=SCRIPT adds those for Kubernetes
+	$(MAKE) hosts TESTFLAGS="-run TestContainers -at-once 1 -engines -kube '$(abspath $(CLUSTER))' $(TESTFLAGS)"
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }

@@ -55,7 +55,13 @@ func (r *reader) read(file string, examples ...example) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	for _, block := range fences.FindAllStringSubmatch(string(text), -1) {
+	r.readText(file, string(text), examples)
+}
+
+// readText types all blocks of a text, which is a document or a part of it.
+func (r *reader) readText(file, text string, examples []example) {
+	r.t.Helper()
+	for _, block := range fences.FindAllStringSubmatch(text, -1) {
 		language, block := block[1], block[2]
 		if len(examples) == 0 || !strings.HasPrefix(block, examples[0].begins) {
 			r.t.Fatalf("%s: the examples in test/hosts do not have this block, or not here:\n%s", file, block)

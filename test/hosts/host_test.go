@@ -44,11 +44,21 @@ type host struct {
 	name   string
 	dir    string // its files are in root, and its console's output is beside them
 	nspawn *exec.Cmd
-	init   string // the ID of its first process
+	init   string   // the ID of its first process
+	flags  []string // of systemd-nspawn, beyond those that all hosts have
 }
+
+// bridged is the flag that connects a host to the others.
+const bridged = "--network-bridge=br0"
 
 // start boots hosts with the package installed: web1, web2 and so on, which know each other by name. They end with the test.
 func start(t *testing.T, count int) map[string]*host {
+	t.Helper()
+	return startWith(t, count, bridged)
+}
+
+// startWith is start with other flags for systemd-nspawn. One of them must name the network.
+func startWith(t *testing.T, count int, flags ...string) map[string]*host {
 	t.Helper()
 	if base == "" {
 		t.Skip("no host was started: see the first line")
@@ -59,7 +69,7 @@ func start(t *testing.T, count int) map[string]*host {
 	hosts, faults := map[string]*host{}, make(chan error)
 	for i := 1; i <= count; i++ {
 		name := fmt.Sprint("web", i)
-		h := &host{t: t, name: name, dir: "/mnt/" + name}
+		h := &host{t: t, name: name, dir: "/mnt/" + name, flags: flags}
 		hosts[name] = h
 		go func() { faults <- h.install() }()
 	}
@@ -111,8 +121,11 @@ func (h *host) boot() error {
 	mkdir -p "$dir/$HOSTS_GROUP/$1"
 	echo 0 >"$dir/$HOSTS_GROUP/$1/cgroup.procs"
 done
-exec systemd-nspawn --quiet --register=no --keep-unit --machine="$1" --directory="$2" --boot --network-bridge=br0 --resolv-conf=off`,
-		"sh", h.name, h.dir+"/root")
+name=$1
+shift
+exec systemd-nspawn --quiet --register=no --keep-unit --machine="$name" --boot --resolv-conf=off "$@"`,
+		"sh", h.name, "--directory="+h.dir+"/root")
+	h.nspawn.Args = append(h.nspawn.Args, h.flags...)
 	h.nspawn.Stdout, h.nspawn.Stderr = console, console
 	if err := h.nspawn.Start(); err != nil {
 		return err

@@ -32,6 +32,9 @@ var (
 	source = flag.String("mirror", "", "the address of Debian's packages; the default is the one that apt uses here")
 	older  = flag.Bool("older-systemd", false, "make the units refuse the system call fchmodat2, as a systemd does that does not know it")
 	atOnce = flag.Int("at-once", 3, "how many tests run side by side; their hosts wait most of the time")
+
+	engines = flag.Bool("engines", false, "also type the recipes for Docker and podman")
+	kube    = flag.String("kube", "", "with -engines: the absolute path of a script that runs a Kubernetes cluster, as test/README.md describes")
 )
 
 // packages are on each host, besides the smallest Debian. debootstrap does not find what others provide under another name, so some
@@ -59,6 +62,9 @@ func isDebian12() bool {
 
 // packagesOf returns the extraPackages of a test that suit the hosts' release.
 func packagesOf(test string) string {
+	if *engines && strings.HasPrefix(test, "TestContainers") {
+		return enginePackages
+	}
 	names := strings.Fields(extraPackages[test])
 	if !isDebian12() {
 		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(debian12Packages, name) })
@@ -205,7 +211,7 @@ func runApart() error {
 	}
 	usual := sync.OnceValues(func() (string, error) { return installed(plain, system, filepath.Join(scratch, "usual")) })
 	layersOf := func(test string) (string, error) {
-		if extraPackages[test] == "" || testing.Short() {
+		if packagesOf(test) == "" || testing.Short() {
 			return usual()
 		}
 		larger, err := withApplications(system, packagesOf(test))
