@@ -35,8 +35,8 @@ func (a *tlsAgent) useRules(rules ...agent.LocalRuleConfig) {
 	}
 }
 
-// grafanaWith returns a Go client with a certificate for cn:grafana. It tries the agents in first before this one.
-func (a *tlsAgent) grafanaWith(key crypto.Signer, first ...*testAgent) *client.Client {
+// grafanaFiles writes a key and its certificate for cn:grafana into a new directory.
+func (a *tlsAgent) grafanaFiles(key crypto.Signer) client.Target {
 	a.t.Helper()
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -49,6 +49,17 @@ func (a *tlsAgent) grafanaWith(key crypto.Signer, first ...*testAgent) *client.C
 	if err := errors.Join(os.WriteFile(target.Key, text, 0o600), os.WriteFile(target.Cert, certificate, 0o600)); err != nil {
 		a.t.Fatal(err)
 	}
+	return target
+}
+
+// grafanaWith returns a Go client with a certificate for cn:grafana. It tries the agents in first before this one.
+func (a *tlsAgent) grafanaWith(key crypto.Signer, first ...*testAgent) *client.Client {
+	a.t.Helper()
+	return a.dialWithFiles(a.grafanaFiles(key), first...)
+}
+
+func (a *tlsAgent) dialWithFiles(target client.Target, first ...*testAgent) *client.Client {
+	a.t.Helper()
 	var targets []client.Target
 	for _, one := range slices.Concat(first, []*testAgent{a.testAgent}) {
 		target.Address = "https://" + one.agent.Listeners().TLS().Addr().String()
@@ -121,6 +132,48 @@ func TestIdentityWithANameSignsForItself(t *testing.T) {
 	}
 	if got := codeOfCall(a.kvOf(a.identity("reader")).Put(ctx, put("/certs/web", "v"))); got != agent.CodeDenied {
 		t.Errorf("an identity that calls itself grafana: %q", got)
+	}
+}
+
+// After a renewal, a running client writes as a new one would, although a watch keeps its first connection open.
+func TestWriterSurvivesRenewal(t *testing.T) {
+	a := newTLSAgent(t)
+	a.useRules(agent.LocalRuleConfig{User: "cn:grafana", Rules: []string{"/certs rw"}})
+	for name, renewal := range map[string]struct {
+		from, to crypto.Signer
+		author   string
+	}{
+		"ed25519-ed25519":  {newKey(t), newKey(t), "web1"},
+		"ecdsa-ed25519":    {otherKey(t), newKey(t), "web1"},
+		"ed25519-ecdsa":    {newKey(t), otherKey(t), "web1"},
+		"ed25519-identity": {newKey(t), a.keys["writer"], "writer"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			live, renewed := a.grafanaFiles(renewal.from), a.grafanaFiles(renewal.to)
+			c, path := a.dialWithFiles(live), "/certs/"+name
+			watch, err := c.KV.Watch(ctx, connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{path}}))
+			if err != nil || !watch.Receive() {
+				t.Fatalf("watch: %v", err)
+			}
+			writeAfterMove := func(from, to string) {
+				if err := os.Rename(from, to); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := c.Put(ctx, path, []byte(to)); err != nil {
+					t.Fatalf("with the new %s: %v", filepath.Base(to), err)
+				}
+				if !watch.Receive() {
+					t.Fatalf("the watch ends: %v", watch.Err())
+				}
+			}
+			writeAfterMove(renewed.Key, live.Key)
+			writeAfterMove(renewed.Cert, live.Cert)
+			if got := a.entry(path).GetAlias(); got != renewal.author {
+				t.Errorf("the author is %s, want %s", got, renewal.author)
+			}
+		})
 	}
 }
 

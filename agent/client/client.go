@@ -87,8 +87,11 @@ func DialTargets(targets ...Target) (*Client, error) {
 		from:       f,
 	}
 	if key := ownKey(targets); key != "" {
-		certified := slices.ContainsFunc(targets, func(t Target) bool { return t.Cert != "" })
-		c.KV, c.queue.alone = signing{KVClient: c.KV, file: key, certified: certified}, true
+		s := signing{KVClient: c.KV, file: key}
+		if slices.ContainsFunc(targets, func(t Target) bool { return t.Cert != "" }) {
+			s.certified = newCertifiedKey(slices.Clone(targets), f.all)
+		}
+		c.KV, c.queue.alone = s, true
 	}
 	return c, nil
 }

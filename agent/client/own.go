@@ -27,7 +27,7 @@ type signing struct {
 	key     ed25519.PrivateKey // that of WithKey
 	network string             // empty: the agent names it
 
-	certified bool // the key in file comes with a certificate, so it need not be an identity
+	certified *certifiedKey // not nil: the key in file comes with a certificate, so it need not be an identity
 }
 
 // WithKey returns a client with the same connections that signs what it writes with key. The rights are those of key, and the agent can
@@ -80,8 +80,12 @@ func (s signing) loaded(ctx context.Context, path string) (signing, error) {
 	if s.key != nil {
 		return s, nil
 	}
-	s.key, _ = keys.Load(s.file)
-	if s.key == nil || !s.certified {
+	if s.certified == nil {
+		s.key, _ = keys.Load(s.file)
+		return s, nil
+	}
+	s.key = s.certified.load()
+	if s.key == nil {
 		return s, nil
 	}
 	// Only the policy says whether an Ed25519 key is an identity. The answer names the key, because behind a proxy the agent sees another one.

@@ -25,6 +25,7 @@ type endpoint struct {
 		http.RoundTripper
 		CloseIdleConnections()
 	}
+	reconnect func() // nil without TLS
 }
 
 func (t Target) endpoint() (e endpoint, err error) {
@@ -47,17 +48,42 @@ func (t Target) endpoint() (e endpoint, err error) {
 	}
 	config, err := t.tls()
 	if err == nil {
-		e.transport = t.tlsTransport(e.base.Hostname(), config)
+		pool := t.newTLSPool(e.base.Hostname(), config)
+		e.transport, e.reconnect = pool, pool.reconnect
 	}
 	return e, err
 }
 
-// tlsTransport speaks HTTP/2 over TLS with a host. Each connection reads the authorities again, and takes the last good ones if that fails.
+// tlsPool holds the TLS connections to one agent.
+//
+//nolint:staticcheck // see newTransport
+type tlsPool struct {
+	target    Target
+	host      string
+	config    atomic.Pointer[tls.Config] // the last good one
+	transport atomic.Pointer[http2.Transport]
+}
+
+func (t Target) newTLSPool(host string, first *tls.Config) *tlsPool {
+	p := &tlsPool{target: t, host: host}
+	p.config.Store(first)
+	p.transport.Store(p.newTransport())
+	return p
+}
+
+func (p *tlsPool) RoundTrip(r *http.Request) (*http.Response, error) {
+	return p.transport.Load().RoundTrip(r)
+}
+
+func (p *tlsPool) CloseIdleConnections() { p.transport.Load().CloseIdleConnections() }
+
+// reconnect makes later calls use a new connection. Running calls, such as a watch, keep theirs, which closes after its idle timeout.
+func (p *tlsPool) reconnect() { p.transport.Swap(p.newTransport()).CloseIdleConnections() }
+
+// newTransport speaks HTTP/2 over TLS. Each connection reads the authorities again, and takes the last good ones if that fails.
 //
 //nolint:staticcheck // the newer http.Transport takes no connection that was read from
-func (t Target) tlsTransport(host string, first *tls.Config) *http2.Transport {
-	var last atomic.Pointer[tls.Config]
-	last.Store(first)
+func (p *tlsPool) newTransport() *http2.Transport {
 	return &http2.Transport{
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
@@ -65,11 +91,11 @@ func (t Target) tlsTransport(host string, first *tls.Config) *http2.Transport {
 		ReadIdleTimeout: silentFor,
 		PingTimeout:     silentFor,
 		DialTLSContext: func(ctx context.Context, network, address string, _ *tls.Config) (net.Conn, error) {
-			if next, err := t.tls(); err == nil {
-				last.Store(next)
+			if next, err := p.target.tls(); err == nil {
+				p.config.Store(next)
 			}
-			config := last.Load().Clone()
-			config.ServerName, config.NextProtos = host, []string{http2.NextProtoTLS}
+			config := p.config.Load().Clone()
+			config.ServerName, config.NextProtos = p.host, []string{http2.NextProtoTLS}
 			return systemDialer().dialTLS(ctx, network, address, config)
 		},
 	}

@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/http2"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
 )
@@ -49,8 +47,9 @@ func TestWatchLeavesASilentHost(t *testing.T) {
 	ca, key := writeTLSFiles(t, s.Certificate().Raw)
 	c := dial(t, Target{Address: "https://" + dying, Key: key, CA: ca}, Target{Address: s.URL, Key: key, CA: ca})
 	for _, e := range c.http.Transport.(*wholeAnswers).all { // else the test takes as long
-		e.transport.(*http2.Transport).ReadIdleTimeout /= 50 //nolint:staticcheck // as in tlsTransport
-		e.transport.(*http2.Transport).PingTimeout /= 5      //nolint:staticcheck // as in tlsTransport
+		transport := e.transport.(*tlsPool).transport.Load()
+		transport.ReadIdleTimeout /= 50 //nolint:staticcheck // as in newTransport
+		transport.PingTimeout /= 5      //nolint:staticcheck // as in newTransport
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
