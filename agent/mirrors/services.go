@@ -16,6 +16,7 @@ import (
 
 const (
 	reportKept  = 15 * time.Second // how long a process counts that does not report
+	removedKept = 2 * reportHeld   // the same after markRemoved
 	maxServices = 200
 
 	// stateGone is the state of a mirror whose service does not run.
@@ -60,6 +61,7 @@ type service struct {
 	state                // without its gate
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	stopped    bool      // its last turn said that another host has stopped its change
+	removed    bool      // set by markRemoved, cleared by its next report
 	slot       *commandSlot
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity
@@ -93,6 +95,9 @@ func (s *services) save() {
 		twins[one.Dir]++
 	}
 	for _, one := range s.list {
+		if one.removed {
+			continue
+		}
 		key := one.Dir
 		if twins[key] > 1 {
 			key += " " + one.Journal + " " + one.Volume
@@ -112,7 +117,8 @@ func (s *services) save() {
 // ended notes that a process has ended. Its service may come back.
 func (s *services) ended(id string) {
 	one := s.list[id]
-	if one == nil {
+	if one == nil || one.removed {
+		delete(s.list, id)
 		return
 	}
 	if one.End.Time.IsZero() {
@@ -125,6 +131,17 @@ func (s *services) ended(id string) {
 	for _, other := range s.list {
 		if other.gone.IsZero() && other.replaces(one) {
 			delete(s.list, id)
+		}
+	}
+}
+
+// markRemoved notes that the unit of a directory was removed. Its process still counts as running if it ended between two reports. It
+// cannot be dropped at once, because a container may run a mirror with the same directory, and waits must not skip that one. So each
+// such process is forgotten unless it reports again. The caller holds mu.
+func (s *services) markRemoved(dir string) {
+	for _, one := range s.list {
+		if one.Dir == dir {
+			one.removed = true
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
 )
 
 func TestEndOfServiceOutlastsRestart(t *testing.T) {
@@ -35,5 +37,53 @@ func TestEndOfServiceOutlastsRestart(t *testing.T) {
 		if after := load().stopped(); len(after) != 1 || !proto.Equal(after[0], before[0]) {
 			t.Errorf("%s: after a restart %v, want %v", word, after, before)
 		}
+	}
+}
+
+// afterRemoval returns services that still count the process "1" as running when the unit of its directory is removed.
+func afterRemoval(t *testing.T) *services {
+	t.Helper()
+	s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	process := twin("1", "a", "disk", "boot")
+	removal := &apiv1.ReportMirrorRequest{Id: "unit", Ended: true, Mirror: &apiv1.Mirror{Prefix: "/", Dir: process.GetMirror().GetDir()}}
+	for _, r := range []*apiv1.ReportMirrorRequest{process, removal} {
+		if _, _, err := s.take(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+func TestRemovedServiceIsForgotten(t *testing.T) {
+	t.Parallel()
+	silent, cutShort := afterRemoval(t), afterRemoval(t)
+	silent.endSilent(time.Now().Add(reportKept / 2))
+	cutShort.ended("1")
+	restarted, err := newServices(nil, afterRemoval(t).file, quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, s := range map[string]*services{"it stays silent": silent, "its report is cut short": cutShort, "the agent restarts": restarted} {
+		if list := statusOf(s); len(list) > 0 {
+			t.Errorf("%s: the agent still knows %v", name, list)
+		}
+	}
+}
+
+func TestTwinOfRemovedServiceStillCounts(t *testing.T) {
+	t.Parallel()
+	s := afterRemoval(t)
+	if list := statusOf(s); len(list) != 1 {
+		t.Errorf("before its next report, the agent knows %v", list)
+	}
+	if _, _, err := s.take(twin("1", "a", "disk", "boot")); err != nil {
+		t.Fatal(err)
+	}
+	s.ended("1")
+	if list := statusOf(s); len(list) != 1 || list[0].GetState() != stateGone {
+		t.Errorf("after it has died, the agent knows %v", list)
 	}
 }

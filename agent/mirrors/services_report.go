@@ -84,6 +84,9 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 	}
 	if r.GetEnded() {
 		delete(s.list, r.GetId())
+		if !known && one.earlier { // the command that removes a unit names only the directory
+			s.markRemoved(one.Dir)
+		}
 		return nil, lacks, nil
 	}
 	if !known && len(s.list) >= maxServices && !s.forgetOldest() {
@@ -110,6 +113,7 @@ func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state)
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
 	one.state, one.seen = now, time.Now()
 	one.End = serviceEnd{}
+	one.removed = false
 	if one.gate != nil {
 		one.gate.note(&now)
 	}

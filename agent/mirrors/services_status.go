@@ -17,7 +17,11 @@ func (s *services) endSilent(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, one := range s.list {
-		if one.gone.IsZero() && now.Sub(one.seen) > reportKept {
+		kept := reportKept
+		if one.removed {
+			kept = removedKept
+		}
+		if one.gone.IsZero() && now.Sub(one.seen) > kept {
 			s.ended(id)
 			one.gone = one.seen // it hangs since then
 			one.End.Time = one.seen
