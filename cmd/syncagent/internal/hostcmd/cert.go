@@ -34,7 +34,7 @@ func Cert() *cobra.Command {
 		Use:        "cert",
 		SuggestFor: []string{"tls"},
 		Short:      "Create certificates for the API over TLS",
-		Long: `Create certificates for the API over TLS, if you have no certificate authority:
+		Long: `Create certificates for the API over mutual TLS, if you have no certificate authority (CA):
 
   syncagent cert server                    for this host: api.tls.cert and api.tls.key
   syncagent cert server web2 10.0.0.5      for another agent, by the same authority

@@ -23,11 +23,11 @@ func CertClient(env *cli.Env) *cobra.Command {
 		Use:   "client NAME | --key FILE",
 		Short: "Create a client certificate for a name or an identity key",
 		Long: `Create a client certificate: NAME.crt and NAME.key. In the policy, the client is cn:NAME; it
-can be given read rights there, and write rights in local_rules of an agent. NAME may also be
+can be given read access there, and write access in an agent's local_rules. NAME may also be
 a SPIFFE ID, spiffe://DOMAIN/PATH; the files are then named after its last segment.
 
-With --key, create a certificate that the identity key in FILE signs itself: the client then
-has the rights of that identity. Only the .crt file is written.
+With --key, create a self-signed certificate for the identity key in FILE. The client then
+has that identity's permissions. Only the .crt file is written.
 
 With --renew, replace the files. They keep their owner, and an identity key stays as it is.`,
 		Args: cli.Args(1),

@@ -30,7 +30,7 @@ func ConfigCheck(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration and list all errors",
-		Long: `Check the configuration and list all errors at once, including those in the files of
+		Long: `Validate the configuration and list all errors at once, including those in the files of
 triggers_dir. Run it as a user who can read these files. The agent itself skips invalid
 trigger files and raises an alarm.
 
@@ -42,9 +42,9 @@ Run as root on a host with the package, it also checks that the user syncagent c
 files. An unreadable configuration or trigger is an error; other files count as missing. It warns
 of each directory of a mirror or template that the agent's unit cannot write; --strict then fails.
 
-It also names what would keep the agent of this host from starting or from being admitted: no
-network, a missing or unusable identity, a port in use, the data of another network, an invitation
-that has ended, nobody to get the policy from, and the refusal of a running agent by other hosts.
+It also reports anything that would keep the agent from starting or joining: no network, a missing
+or unusable identity, a port in use, data from another network, an expired invitation, no peer to
+get the policy from, or other hosts rejecting the running agent.
 A build machine has no identity, so these are warnings. With --strict they are errors: use that on
 the host itself.`,
 		RunE: cli.RunWith(env, runConfigCheck, &o),

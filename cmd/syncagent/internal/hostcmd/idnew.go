@@ -29,7 +29,7 @@ func IDNew(env *cli.Env) *cobra.Command {
 batch and import.
 
 With NAME, the last line on stdout is the argument for ` + "`syncagent acl admit`" + `. Add --group ''
-there to give the key only the rights that the policy grants to its name.`,
+there to give the key only the permissions that the policy grants to its name.`,
 		RunE: cli.RunWith(env, runIDNew, &o),
 	}
 	cmd.Flags().StringVar(&o.out, "out", "", "write the private key to `FILE` (default: NAME.key, else client.key)")

@@ -39,9 +39,9 @@ type fleetOptions struct {
 
 func (o *fleetOptions) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.dir, "fleet", "", "write the admin key and one configuration for all hosts into `DIR`; this machine becomes no member")
+	f.StringVar(&o.dir, "fleet", "", "write the admin key and one configuration for all hosts into `DIR`; this machine does not join")
 	f.StringSliceVar(&o.peers, "peer", nil, "with --fleet: `ADDR` of a host that the others connect to first: host, host:port or a multiaddress")
-	f.StringVar(&o.until, "until", "365d", "with --fleet: the invitation admits hosts until the date or for the time `T`")
+	f.StringVar(&o.until, "until", "365d", "with --fleet: the invitation expires at `T`, a date or a duration")
 	f.IntVar(&o.hosts, "hosts", 1000, "with --fleet: the invitation admits at most `N` hosts")
 	f.StringVar(&o.group, "group", "@hosts", "with --fleet: `@NAME` of the group that the invitation admits hosts to")
 	f.StringVar(&o.policy, "policy", "", "with --fleet: sign `FILE` as the first policy (default: every host reads and writes everything)")

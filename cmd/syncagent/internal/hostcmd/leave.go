@@ -24,22 +24,22 @@ func Leave(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "leave",
 		SuggestFor: []string{"drain", "decommission"},
-		Short:      "Hand over this host's values before it goes",
-		Long: `Wait until hosts that stay hold the policy and every value that this host has, whoever wrote
-it, for a minute or for --timeout. An invited host then frees its place, and --wait all no longer
-waits for it. Exit code 0 means that other hosts have confirmed all of this. Stop the programs that
-write here first, and the agent afterwards.
+		Short:      "Hand over this host's values before you decommission it",
+		Long: `Drain this host before you decommission or wipe it. The command waits until the remaining hosts
+have the policy and every value that is stored here, for up to a minute or --timeout. An invited
+host then frees its place, and --wait all no longer waits for it. Exit code 0 means that other
+hosts have confirmed all of this. Stop local writers first, and the agent afterwards.
 
-The exit code is 7 if no other host may read a value, or if the hosts that may are away, behind or
-leaving too. --drop accepts that these values go with this host.
+The exit code is 7 if no other host may read a value, or if all its readers are offline, behind or
+also leaving. --drop accepts the loss of these values.
 
-In the time that is left, the host compacts its writes, which no other host can do for it. That
-does not change the exit code.
+In the remaining time, the host compacts its writes, which no other host can do for it. That
+does not affect the exit code.
 
-After a successful leave, other hosts do not count the copies of this one until its agent restarts.
+After a successful leave, this host does not count as a replica until its agent restarts.
 
-Every stop of the agent hands over its last writes, but waits only three seconds. The host stays a
-member, and takes its place again when its agent starts. To remove a host, use
+A normal shutdown also hands over the latest writes, but waits only three seconds. The host stays
+a member, and takes its place again when its agent starts. To remove it permanently, use
 ` + "`syncagent acl retire`.",
 		RunE: cli.RunWith(env, runLeave, &o),
 	}

@@ -22,12 +22,12 @@ func Reload(env *cli.Env) *cobra.Command {
 		Short:      "Reload the agent's configuration",
 		Long: `Reload the configuration of the running agent.
 
-These settings take effect at once, also if only a file has changed that they name:
+These settings take effect without a restart. Files that they refer to are read again:
 
   ` + strings.Join(cli.Wrap(strings.Join(config.Reloadable(), ", "), 90), "\n  ") + `
 
 The output names other changed settings, which need a restart, and the mirrors, triggers and local
-rules that were removed. A mirror or template that has not changed runs on, and so does its command.
+rules that were removed. Unchanged mirrors and templates keep running, as do their commands.
 
 If the new configuration has an error or another network, nothing changes, and an alarm stays
 until a reload succeeds.`,

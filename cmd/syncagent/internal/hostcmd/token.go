@@ -30,9 +30,9 @@ func Token(env *cli.Env) *cobra.Command {
 		Short: "Print a token with which other hosts can join",
 		Long: `Print a token with which other hosts can join. It can be used any number of times until it
 expires, and is not secret: it contains the network ID, the public keys of the admins, and
-the addresses of several members. A host that joined has no rights until it is admitted.
+the addresses of several members. A host that joined has no permissions until it is admitted.
 
-Any present admin key signs it. The default is admin.key beside the configuration.`,
+Any current admin key can sign it. The default is admin.key beside the configuration.`,
 		RunE: cli.RunWith(env, runToken, &o),
 	}
 	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`, or until that time")
