@@ -125,11 +125,13 @@ func awaitHosts(ctx context.Context, env *cli.Env, names []string, o admitOption
 // disconnectedKeys reports of which keys no host runs: neither this agent nor one that is connected to it.
 func disconnectedKeys(ctx context.Context, env *cli.Env) func(record.PublicKey) bool {
 	running := map[string]bool{}
-	if s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{}); err == nil { // else the next call says why
-		running[s.GetPeerId()] = true
-		for _, p := range s.GetPeers() {
-			running[p.GetPeerId()] = p.GetConnected()
-		}
+	s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil {
+		env.Warn("cannot tell which hosts are connected, so all count as offline: %v", err)
+	}
+	running[s.GetPeerId()] = true
+	for _, p := range s.GetPeers() {
+		running[p.GetPeerId()] = p.GetConnected()
 	}
 	return func(key record.PublicKey) bool { return !running[key.String()] }
 }

@@ -7,6 +7,7 @@ import (
 	"filippo.io/edwards25519"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/configs/usertext"
@@ -45,7 +46,10 @@ func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err erro
 // that length are no keys.
 func checkKeys(ctx context.Context, env *cli.Env, hosts []acl.Identity) error {
 	var waiting []string
-	r, _ := cli.Ask(ctx, env, env.Agent().Fleet.Waiting, &apiv1.WaitingRequest{}) // without an answer the second check remains
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Waiting, &apiv1.WaitingRequest{})
+	if err != nil && api.CodeOf(err) != api.CodeUnreachable { // the next call reports a missing agent
+		env.Warn("cannot compare the keys with those of the waiting hosts, so a typo may go unnoticed: %v", err)
+	}
 	for _, h := range r.GetHosts() {
 		waiting = append(waiting, h.GetPeerId())
 	}

@@ -1,6 +1,7 @@
 package aclcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -41,10 +42,10 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 		return nil
 	}
 	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL})
-	if err := api.IncompleteError(api.ServicesPrefix, gaps); err != nil {
+	published, unread := services.ReadOutlines(ctx, env)
+	if err := cmp.Or(api.IncompleteError(api.ServicesPrefix, gaps), unread); err != nil {
 		env.Warn("cannot tell which services hosts would lose by leaving their groups: %v", err)
 	}
-	published := services.ReadOutlines(ctx, env)
 	losers := map[string][]string{} // by service
 	for _, d := range departures {
 		if len(published[d.Group]) > 0 && !p.next.HasGroup(d.Group) && !slices.Contains(removed, d.Group) {

@@ -92,7 +92,11 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	}
 	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
 	env.Note("make a new backup: earlier ones know only the earlier keys")
-	if len(services.InUse(ctx, env)) > 0 {
+	published, err := services.ReadOutlines(ctx, env)
+	if err != nil {
+		env.Warn("cannot tell whether there is a services file, which a new key must sign again: %v", err)
+	}
+	if len(published) > 0 {
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
 	}
 	if removesKey {

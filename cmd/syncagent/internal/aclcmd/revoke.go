@@ -231,7 +231,10 @@ func lastRevoked(ctx context.Context, env *cli.Env, p *cli.Policy, word string) 
 		}
 	}
 	if len(keys) > 1 {
-		log, _ := askLog(ctx, env) // without it, the last line counts
+		log, err := askLog(ctx, env)
+		if err != nil {
+			env.Warn("cannot tell which key called %s was revoked last, so the last `revoke` line counts: %v", word, err)
+		}
 		for _, t := range log {
 			i := slices.IndexFunc(keys, func(key record.PublicKey) bool { return !revokes(t.File, key) })
 			if i >= 0 && p.Descends(t.Signed) {
@@ -258,7 +261,10 @@ func revokeText(ctx context.Context, env *cli.Env, p *change, text []byte, key r
 	if err != nil {
 		return nil, err
 	}
-	failed, _ := askTests(ctx, env, text, file) // a revocation waits neither for the tests nor for their correction
+	failed, err := askTests(ctx, env, text, file)
+	if err != nil { // a revocation waits neither for the tests nor for their correction
+		env.Warn("cannot tell whether the tests of the policy still pass; run `syncagent acl check` afterwards: %v", err)
+	}
 	for _, f := range failed {
 		env.Note("warning: a test of the policy fails now: %s", f)
 	}

@@ -32,7 +32,7 @@ func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
 		publish := func(groups ...string) {
 			text := ""
 			for _, group := range groups {
-				text += `"` + group + `": {mirrors: [{name: site, prefix: /site, dir: /srv/site}]}` + "\n"
+				text += `"` + group + `": {mirrors: [{name: site, prefix: /site, dir: /srv/site, include: [site?.conf]}]}` + "\n"
 			}
 			sign("services", "apply", s.newFile("services", text)).expect(t, cli.ExitOK, "published")
 		}
@@ -63,5 +63,9 @@ func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
 		if readers != "cn:grafana\n"+writers || len(strings.Fields(writers)) != len(s.hosts) {
 			t.Errorf("these may read:\n%s\nthese may write:\n%s", readers, writers)
 		}
+
+		s.hub.run("put", "/syncagent/services/@all", "damaged")
+		s.hub.try("hosts").expect(t, cli.ExitOK, "not known which hosts run the services")
+		sign("acl", "apply", edited("@all", "@rest")).expect(t, cli.ExitOK, "cannot tell which services.*@all: it is not signed")
 	})
 }

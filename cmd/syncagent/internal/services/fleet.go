@@ -3,6 +3,7 @@ package services
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,11 +18,15 @@ import (
 )
 
 // NotRunning says, by peer ID, why hosts do not run the published services of their groups. Other hosts have timeout to answer; with
-// zero, the agent chooses.
+// zero, the agent chooses. If the file of a group is unreadable, it returns that error with the answers for the other groups.
 func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[string]string, error) {
-	why, groups := map[string]string{}, InUse(ctx, env)
+	published, unread := ReadOutlines(ctx, env)
+	if code := api.CodeOf(unread); code == api.CodeDenied || code == api.CodeNoPolicy { // normal where no services file is used
+		unread = nil
+	}
+	why, groups := map[string]string{}, slices.Sorted(maps.Keys(published))
 	if len(groups) == 0 {
-		return why, nil
+		return why, unread
 	}
 	var paths []string
 	for _, group := range groups {
@@ -56,7 +61,7 @@ func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[s
 			why[id] = "it does not run the newest services: " + cmp.Or(p.GetError(), p.GetWaiting(), "they are on their way")
 		}
 	}
-	return why, nil
+	return why, unread
 }
 
 // Host is a member of the network with its groups.

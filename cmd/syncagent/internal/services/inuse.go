@@ -2,12 +2,10 @@ package services
 
 import (
 	"context"
-	"maps"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -20,51 +18,31 @@ import (
 // This file tells other commands which services are published. It verifies and checks nothing, so the client can ask, too. Its answers
 // are only for messages, and for refusals that an admin can override.
 
-// Outline is what identifies a published service.
-type Outline struct{ kind, name, from, to string }
-
-// String returns a text such as "mirror certs (/certs/web -> /etc/ssl/web)".
-func (o Outline) String() string {
-	return strings.TrimSpace(o.kind+" "+o.name) + " (" + o.from + " -> " + o.to + ")"
-}
-
-func (o Outline) hasFilesOf(other Outline) bool {
-	return o.kind == other.kind && o.from == other.from && o.to == other.to
-}
-
 // Outlines has the services of each group that has any.
 type Outlines map[string][]Outline
 
-// ReadOutlines returns the services that the store shows, as far as the caller can read them.
-func ReadOutlines(ctx context.Context, env *cli.Env) Outlines {
+// ReadOutlines returns the services that the store shows to the caller. With an error, it returns those that it could read.
+func ReadOutlines(ctx context.Context, env *cli.Env) (all Outlines, unread error) {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	all := Outlines{}
+	all = Outlines{}
 	for e, err := range env.Agent().List(ctx, api.ServicesPrefix, client.Values()) {
 		if err != nil {
-			break
+			return all, err
 		}
-		s, err := ParseSigned(e.Value) // hosts have an alarm for a value that is not one
-		if err == nil {
-			all.add(path.Base(e.Path), s.Text)
+		group := path.Base(e.Path)
+		if !strings.HasPrefix(group, "@") || e.Path != PathOf(group) { // no host follows it
+			continue
+		}
+		outlines, err := parseOutlines(group, e.Value)
+		if err != nil { // its hosts still run an earlier file
+			unread = fmt.Errorf("%s: %w", e.Path, err)
+		}
+		if len(outlines) > 0 {
+			all[group] = outlines
 		}
 	}
-	return all
-}
-
-// add takes the services of a group from a file.
-func (all Outlines) add(group string, text []byte) {
-	var groups map[string]struct {
-		Mirrors   []struct{ Name, Prefix, Dir string }
-		Templates []struct{ Name, Source, Destination string }
-	}
-	_ = yaml.Unmarshal(text, &groups) // what it cannot read has no services
-	for _, m := range groups[group].Mirrors {
-		all[group] = append(all[group], Outline{"mirror", m.Name, path.Clean(m.Prefix), path.Clean(m.Dir)})
-	}
-	for _, t := range groups[group].Templates {
-		all[group] = append(all[group], Outline{"template", t.Name, t.Source, path.Clean(t.Destination)})
-	}
+	return all, unread
 }
 
 // Lost returns the services of the group that a host leaves, except those that it has from its next groups.
@@ -72,11 +50,6 @@ func (all Outlines) Lost(d Departure) []Outline {
 	return slices.DeleteFunc(slices.Clone(all[d.Group]), func(o Outline) bool {
 		return slices.ContainsFunc(d.Next, func(group string) bool { return slices.ContainsFunc(all[group], o.hasFilesOf) })
 	})
-}
-
-// InUse returns the groups of ReadOutlines.
-func InUse(ctx context.Context, env *cli.Env) []string {
-	return slices.Sorted(maps.Keys(ReadOutlines(ctx, env)))
 }
 
 // Departure is a member that leaves a group.

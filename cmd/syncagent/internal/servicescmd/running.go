@@ -40,7 +40,10 @@ func (r *runningFiles) ask(ctx context.Context, env *cli.Env, group string, file
 	question := &apiv1.WaitRequest{
 		Path: services.PathOf(group), Version: file.Version, Stage: apiv1.Stage_STAGE_MIRRORED, Connected: true, Timeout: durationpb.New(time.Second),
 	}
-	answer, _ := cli.Ask(ctx, env, env.Agent().KV.Wait, question) // without an answer the hosts count as running the newest file
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Wait, question)
+	if err != nil {
+		env.Warn("cannot tell which services file the hosts of %s run, so the plan may be incomplete: %v", group, err)
+	}
 	for _, h := range answer.GetHosts() {
 		switch {
 		case h.GetUnmirrored(), h.GetStage() < apiv1.Stage_STAGE_STORED, r.known[h.GetPeerId()] != nil:

@@ -17,7 +17,10 @@ import (
 // warnOfStopped names the services of a file that do not run on some hosts, and says whether the file starts them.
 func warnOfStopped(ctx context.Context, env *cli.Env, running runningFiles, file *services.File) {
 	question := &apiv1.HostsRequest{Timeout: durationpb.New(2 * time.Second)}
-	answer, _ := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, question) // without an answer, the hosts still have their alarms
+	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, question)
+	if err != nil {
+		env.Warn("cannot tell whether this file starts services that were stopped: %v", err)
+	}
 	stopped := map[string][]string{}
 	for _, h := range answer.GetHosts() {
 		stopped[h.GetPeerId()] = h.GetReport().GetStoppedServices()
