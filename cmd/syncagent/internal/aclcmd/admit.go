@@ -91,13 +91,35 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	return editPolicy(ctx, env, o.adminKey, guardAdmission(env, hosts, o), func(p *change) ([]byte, error) {
-		text, err := admitText(env, p.now, hosts, o)
+	var last *change
+	err = editPolicy(ctx, env, o.adminKey, guardAdmission(env, hosts, o), func(p *change) (text []byte, err error) {
+		last = p
+		left := hosts
+		if o.replace && !o.groupGiven {
+			left, err = guardUnreplaced(ctx, env, p.now, hosts)
+		}
+		if err != nil || len(left) == 0 {
+			return nil, err
+		}
+		text, err = admitText(env, p.now, left, o)
 		if text != nil {
 			_, err = checkDraft(ctx, env, "policy", text)
 		}
 		return text, err
 	})
+	if err == nil && o.replace && last.signed != nil {
+		noteOldKeys(env, last, hosts)
+	}
+	return err
+}
+
+// noteOldKeys names the keys that a change has replaced. It gives the peer ID too, because a revocation frees the name for the next one.
+func noteOldKeys(env *cli.Env, p *change, hosts []acl.Identity) {
+	for _, id := range hosts {
+		if old, taken := p.now.All.KeyOf(id.Alias); taken && old != id.Key {
+			env.Note("the old key of %s is retired, and is now called %s (%s)", id.Alias, p.next.AliasOf(old), old)
+		}
+	}
 }
 
 // guardAdmission is guardLoss for the admissions that can change a value: a key that was known brings back what it wrote, and one that is

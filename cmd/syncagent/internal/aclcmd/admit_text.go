@@ -18,8 +18,7 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 	for _, id := range hosts {
 		_, taken := now.All.KeyOf(id.Alias)
 		isNew := !taken && !now.All.HasKey(id.Key)
-		admitted := now.File.AliasOf(id.Key) == id.Alias && now.Live(id.Key)
-		if isNew || admitted {
+		if isNew || isAdmitted(now, id) {
 			plain = append(plain, id)
 			continue
 		}
@@ -38,6 +37,10 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 		return nil, err
 	}
 	return unlessInForce(now, text), nil
+}
+
+func isAdmitted(now *cli.Policy, id acl.Identity) bool {
+	return now.File.AliasOf(id.Key) == id.Alias && now.Live(id.Key)
 }
 
 // admitGroups returns the groups that the hosts get, and the text in force with those that are new. The list is never empty: "" is no group.

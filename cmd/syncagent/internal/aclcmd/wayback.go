@@ -22,7 +22,7 @@ func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.Publi
 	if alias := p.All.AliasOf(key); alias != "" {
 		return slices.DeleteFunc(open, func(i acl.Invitation) bool {
 			shared := i.Permanent && p.Member(key)
-			return !invitesToGroupOf(p.All, i, alias) && !shared
+			return !inGroup(p.All, i.Group, alias) && !shared
 		})
 	}
 	log, _ := askLog(ctx, env) // without it, all invitations are named
@@ -40,13 +40,13 @@ func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.Publi
 	}
 	named := log[last].File
 	if then := acl.CompileFile(p.Network, named); then.Live(key) && !then.Member(key) { // a client, such as a job
-		return slices.DeleteFunc(open, func(i acl.Invitation) bool { return !invitesToGroupOf(named, i, named.AliasOf(key)) })
+		return slices.DeleteFunc(open, func(i acl.Invitation) bool { return !inGroup(named, i.Group, named.AliasOf(key)) })
 	}
 	return open
 }
 
-func invitesToGroupOf(f *acl.File, i acl.Invitation, alias string) bool {
-	return slices.ContainsFunc(f.Groups, func(g acl.Group) bool { return g.Name == i.Group && slices.Contains(g.Members, alias) })
+func inGroup(f *acl.File, group, alias string) bool {
+	return slices.ContainsFunc(f.Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, alias) })
 }
 
 func openInvitations(p *cli.Policy) []acl.Invitation {
