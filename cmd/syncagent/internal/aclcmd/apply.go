@@ -83,7 +83,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
 			p.warnings = append(p.warnings, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
 		}
-		return completed, nil
+		return p.carryKeeps(ctx, env, text, completed, o.loss)
 	})
 }
 

@@ -28,6 +28,7 @@ type change struct {
 	// An edit may set these.
 	origin    *acl.File  // what the new text is made from, if that is not the text in force
 	reviewed  []acl.Keep // versions that the admin keeps, even if their author is revoked
+	carried   carried
 	merge     mergeMode
 	once      bool // the command cannot start again from a newer policy
 	handsOver bool // the text replaces the admin keys, which no revert undoes
@@ -38,6 +39,7 @@ type change struct {
 	text     []byte    // unsigned, without a parent
 	next     *acl.File // the same, parsed
 	warnings []string  // to show before it is signed
+	rescued  []string  // what only --keep prevents, for a refusal that advises --drop
 	signed   []byte    // once it is in force
 }
 
@@ -89,6 +91,16 @@ func (p *change) file() *acl.File {
 		return nil
 	}
 	return p.now.File
+}
+
+// unchanged returns a change that repeats the text in force.
+func (p *change) unchanged() *change {
+	return &change{network: p.network, now: p.now, next: p.now.File, text: acl.SetHeader(p.now.Text, p.network, p.serial)}
+}
+
+// revokesMore reports whether the new text revokes a key that is not revoked yet.
+func (p *change) revokesMore() bool {
+	return len(p.now.All.Lacks(&acl.File{Revoked: p.next.Revoked}).Revoked) > 0
 }
 
 // set takes the new text. It gets the network, the next serial unless it has a higher one, and the lines of other texts that must

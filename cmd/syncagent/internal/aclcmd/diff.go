@@ -47,7 +47,11 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	p := &change{network: now.Network}
 	p.startFrom(now)
-	text, err = p.completeAndTest(ctx, env, args[0], text, file)
+	completed, err := p.completeAndTest(ctx, env, args[0], text, file)
+	if err != nil {
+		return err
+	}
+	text, err = p.carryKeeps(ctx, env, text, completed, lossOptions{})
 	if err != nil {
 		return err
 	}

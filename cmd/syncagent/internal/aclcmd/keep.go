@@ -34,7 +34,7 @@ func (o lossOptions) routine(p *change) bool {
 	if o.drop || o.backdated || o.revokes != "" || p.fresh || p.now == nil {
 		return false
 	}
-	return len(p.now.All.Lacks(&acl.File{Revoked: p.next.Revoked}).Revoked) == 0
+	return !p.revokesMore()
 }
 
 // keepLost adds keep lines for the values and deletes that would be lost.
@@ -43,6 +43,8 @@ func (o lossOptions) keepLost(env *cli.Env, p *change, e *effect) ([]byte, error
 	if len(versions) == 0 {
 		return nil, nil
 	}
+	p.rescued = slices.Concat(e.lost.lines("--drop cannot be combined with --keep, so it would also lose %s", "live value"),
+		e.undeleted.lines("--drop would also bring back %s", "deleted value"))
 	room := roomIn(p.text, p.next)
 	keeps := e.voided.covering(versions)
 	// Whole writes include superseded versions, which the admin may want void, and which may need more lines than they save.
@@ -70,7 +72,7 @@ func (o lossOptions) keepLost(env *cli.Env, p *change, e *effect) ([]byte, error
 func keepHistory(env *cli.Env, p *change, e *effect) error {
 	lines := e.voided.newestFirst()
 	room := roomIn(p.text, p.next)
-	fit := max(0, min(len(lines), historyLines, historyCeiling-room.used, room.free))
+	fit := max(0, min(len(lines), historyLines, historyCeiling+p.carried.exempt-room.used, room.free))
 	if left := keptBy(lines[fit:]).count(); left > 0 {
 		env.Warn("the policy has no room for all of the history: %s left out, which `syncagent restore` cannot bring back",
 			api.Counted(left, "older version"))

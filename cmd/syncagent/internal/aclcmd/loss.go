@@ -59,7 +59,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		case err != nil && !o.drop && (o.keep || !o.admits), api.CodeOf(err) == api.CodeTooLarge && !o.admits:
 			return err
 		}
-		if err := acceptLosses(env, o, e, exposures(p, e)); err != nil {
+		if err := acceptLosses(env, p, o, e); err != nil {
 			return err
 		}
 		if routine && err == nil {
@@ -92,7 +92,8 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 }
 
 // acceptLosses returns an error unless the admin has accepted what would be lost or exposed.
-func acceptLosses(env *cli.Env, o lossOptions, e *effect, exposed []string) error {
+func acceptLosses(env *cli.Env, p *change, o lossOptions, e *effect) error {
+	exposed := exposures(p, e)
 	voided := append(e.lost.lines("this would lose %s", "live value"), e.undeletedLines()...)
 	stranded := e.stranded()
 	losses := slices.Concat(voided, stranded, e.displacingLines())
@@ -112,6 +113,7 @@ func acceptLosses(env *cli.Env, o lossOptions, e *effect, exposed []string) erro
 			"if a key was replaced, start again from the output of that command: the file also lacks the new key"
 	}
 	if hint != "" {
+		hint = strings.Join(append([]string{hint}, p.rescued...), "\n")
 		return api.Errorf(codeWouldLose, "%s", strings.Join(append(losses, exposed...), "\n")).WithHint("%s", hint)
 	}
 	for _, line := range losses { // returningKeys names the rest

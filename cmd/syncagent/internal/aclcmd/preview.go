@@ -25,6 +25,15 @@ type effect struct {
 	voided              voidedVersions
 }
 
+// current returns the versions whose loss would change a path.
+func (e *effect) current() map[record.Version]bool {
+	versions := map[record.Version]bool{}
+	for _, v := range slices.Concat(e.lost.versions, e.undeleted.versions) {
+		versions[v] = true
+	}
+	return versions
+}
+
 // previewOptions ask for the parts of an effect that take time.
 type previewOptions struct {
 	rights, askReaders bool

@@ -44,6 +44,7 @@ func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, opti
 		}
 		e, err = preview(ctx, env, p, options)
 	}
+	p.carried.note(env, p.next)
 	return e, err
 }
 

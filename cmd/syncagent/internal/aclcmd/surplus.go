@@ -43,6 +43,7 @@ func (p *change) surplus() surplusLines {
 	if !p.fresh {
 		all.read(p.now.Text, p.now.File)
 	}
+	maps.Copy(all, p.carried.surplus)
 	for _, k := range p.next.Lacks(&acl.File{Keeps: all.keeps()}).Keeps {
 		delete(all, k)
 	}
@@ -66,6 +67,14 @@ func (s surplusLines) ask(versions []record.Version) {
 			s[line][v.Index] = true
 		}
 	}
+}
+
+// unask makes surplus of a version that a line covers.
+func (s surplusLines) unask(line acl.Keep, v record.Version) {
+	if s[line] == nil {
+		s[line] = map[uint16]bool{}
+	}
+	delete(s[line], v.Index)
 }
 
 // read takes what a text says of its keep lines. A line with any other comment has no surplus.

@@ -26,7 +26,8 @@ func (o lossOptions) withoutSurplus(ctx context.Context, env *cli.Env, p *change
 	switch {
 	case err == nil && !bytes.Equal(released.text, p.text):
 		return released.text, nil
-	case o.revokes != "": // its warnings name the paths that fall back
+	case err != nil && o.revokes != "":
+		env.Warn("cannot check the `keep` lines for the history, so paths may fall back to their versions: %v", err)
 		return nil, nil
 	}
 	return nil, err
@@ -45,7 +46,7 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions,
 	if len(lines) == 0 {
 		return nil
 	}
-	bare, err := previewWithout(ctx, env, p, lines)
+	bare, err := previewWithout(ctx, env, p, lines.keeps())
 	if api.CodeOf(err) == api.CodeBadRequest {
 		env.Note("this agent is too old to list the history, so its `keep` lines stay")
 		return nil
@@ -80,9 +81,9 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions,
 }
 
 // previewWithout returns the effect that a change would have without these lines.
-func previewWithout(ctx context.Context, env *cli.Env, p *change, lines surplusLines) (_ *effect, err error) {
+func previewWithout(ctx context.Context, env *cli.Env, p *change, lines []acl.Keep) (_ *effect, err error) {
 	without := *p
-	without.text, err = acl.RemoveKeeps(p.text, lines.keeps())
+	without.text, err = acl.RemoveKeeps(p.text, lines)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +98,7 @@ func (s surplusLines) isSurplus(v record.Version) bool {
 // goingVersions returns the versions that a change is meant to void, of those that it would void without the lines. A surplus version
 // goes if it loses its rule only now, if its author is no longer trusted with it, or if it would take the place of one that goes.
 func goingVersions(ctx context.Context, env *cli.Env, p *change, lines surplusLines, voided []voidedVersion) (map[record.Version]bool, error) {
-	unchanged := &change{network: p.network, now: p.now, next: p.now.File, text: acl.SetHeader(p.now.Text, p.network, p.serial)}
-	before, err := previewWithout(ctx, env, unchanged, lines)
+	before, err := previewWithout(ctx, env, p.unchanged(), lines.keeps())
 	if err != nil {
 		return nil, err
 	}
@@ -123,15 +123,26 @@ func goingVersions(ctx context.Context, env *cli.Env, p *change, lines surplusLi
 
 // distrustedVersions returns what keys wrote after the retirement that a change gives them, and all of the keys whose names it takes.
 func distrustedVersions(ctx context.Context, env *cli.Env, p *change) (map[record.Version]bool, error) {
-	trustedUntil := map[record.PublicKey]time.Time{}
-	for _, r := range p.now.File.Lacks(p.next).Retired {
-		trustedUntil[r.Key] = r.Until
-	}
+	trustedUntil := p.retirements()
 	for _, k := range p.next.Former {
 		if p.now.File.AliasOf(k.Key) != "" {
 			trustedUntil[k.Key] = time.Time{}
 		}
 	}
+	return writtenAfter(ctx, env, trustedUntil)
+}
+
+// retirements returns those that the change adds or moves to an earlier time.
+func (p *change) retirements() map[record.PublicKey]time.Time {
+	until := map[record.PublicKey]time.Time{}
+	for _, r := range p.now.File.Lacks(p.next).Retired {
+		until[r.Key] = r.Until
+	}
+	return until
+}
+
+// writtenAfter returns the versions that each key has dated after its time.
+func writtenAfter(ctx context.Context, env *cli.Env, trustedUntil map[record.PublicKey]time.Time) (map[record.Version]bool, error) {
 	versions := map[record.Version]bool{}
 	for key, until := range trustedUntil {
 		written, err := askWritten(ctx, env, &apiv1.WrittenRequest{Author: key.String()})
