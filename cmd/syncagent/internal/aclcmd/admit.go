@@ -43,21 +43,26 @@ host that has just started. LINE is what ` + "`syncagent join`" + ` printed on t
 PEERID). Lines can also come from a FILE or standard input (-).
 
 --all admits all waiting hosts, except those that were removed from the policy and those whose
-name already has rights: admit these by name. If it admits no host, the exit code is 3 if none
+name already has permissions: admit these by name. If it admits no host, the exit code is 3 if none
 was waiting, and 8 if all were left out.
 
---replace gives the new key of a job or a reinstalled host the old name, groups and rights. The old
-key is retired, and what it wrote stays, with its history. If anyone else may have the old key, run
-` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If only the old host
-has some values, the command fails without --drop.
+--replace rotates a key: the new key of a job or a reinstalled host gets the old name, groups and
+permissions. The old key is retired as NAME-oldN, and what it wrote stays, with its history. If some
+values exist only on the old host, the command fails without --drop.
 
-With invited hosts, --replace gives the connected host of that name the full name of the absent
+If anyone else may have the old key, use ` + "`syncagent acl revoke`" + ` instead. Then admit the new key
+with --group for each of its groups, or with --group '' for a job that has none.
+
+If no key has the name, --replace without --group warns and adds the new key to @hosts. It refuses
+to do that for a revoked name, unless ` + "`syncagent acl log`" + ` shows that the name was in @hosts.
+
+With invited hosts, --replace gives the connected host of that name the full name of the offline
 one, and so its groups and {self} paths. Anyone with the invitation can claim a name. So the command
 shows both keys, and needs a confirmation, -y, or the full name of the new host. It refuses if
 several hosts claim the name.
 
 A host that joined with an invitation is already a member. Once admitted, it stays one even if
-the invitation is revoked or the host is away for a long time.
+the invitation is revoked or the host is offline for a long time.
 
 For a member, --group adds it to that group, and creates the group if the policy has none. The
 member keeps its other groups. An invited host can be named without the end of its key.`,
@@ -73,7 +78,7 @@ member keeps its other groups. An invited host can be named without the end of i
 		RunE:              cli.RunWith(env, runAdmit, &o),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "admit all waiting hosts")
-	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
+	cmd.Flags().BoolVar(&o.replace, "replace", false, "retire the key that has this name, and give the name to the new key")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost with the replaced host, or replaced by versions that were void")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringArrayVar(&o.groups, "group", []string{DefaultGroup}, "`@NAME` of a group to add the host to; can be repeated")

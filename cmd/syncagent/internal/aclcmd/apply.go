@@ -31,21 +31,25 @@ passes it on to the others. Network and serial are filled in. The command waits 
 for the members that it reaches, and names those that lack the policy. It prints the warnings of
 ` + "`syncagent acl check`" + ` that the policy in force does not have; they do not stop it.
 
-The command fails with exit code 6 if it would undo a newer change: the file is an edited copy of
-a policy that has since been replaced, or its serial is not higher than the current one. It also
-fails if live values or deletes would be lost because their authors may no longer write there:
---keep keeps them, --drop drops them. And it fails without --drop if a value would be left on no
-host, if a void version would replace a value or a delete, or if a retired key could read again.
---keep can keep only what this host has seen, so it names the members that may have more.
+The command changes nothing and exits with 6 if the file would:
 
-The command also keeps the history of authors that lose a right, so that their deploys can still be
-undone. It adds up to 500 keep lines for that, and none with --drop or a new revoke line.
+  - undo a newer change, because it is a copy of an outdated policy or its serial is too low.
+  - lose live values or deletes, because their authors may no longer write there. --keep keeps
+    those that this host has received, and names the members that may have more. --drop drops them.
+  - leave a value on no host, let a void version replace a value or a delete, or let a retired key
+    read again. --drop accepts that.
+  - remove a group that has services while its hosts stay members. --drop accepts that. The
+    command always names the services that hosts lose by leaving a group.
 
-The command names the services that hosts lose by leaving a group. Without --drop it refuses to
-remove a group that has services while its hosts stay members.
+When an author loses a permission, the command keeps its history, so that you can still roll back
+its deploys. It adds up to 500 keep lines for that, and none with --drop or a new revoke line.
 
-If the policy was changed in two places at once, a file with the changes of both ends the alarm.
---merge ends it although the file lacks some of them.
+A file without a serial, such as one from git, may lack the current keep lines: they are carried
+over. If the policy runs short of room, they are pruned with a warning, history first. To remove
+keep lines yourself, apply an edited copy from ` + "`syncagent acl show`" + `.
+
+If the policy was changed on both sides of a network partition, apply a file with the changes of
+both to clear the alarm. Add --merge if you leave some of them out on purpose.
 
 If a group or a rule has the full name of an invited host, the command adds the identity line of
 that host, and keeps it in the groups of its invitations. Keys that the file no longer names are
@@ -55,7 +59,7 @@ identity lines from a copy of the policy in force.`,
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	o.loss.add(cmd)
-	cmd.Flags().BoolVar(&o.merge, "merge", false, "end all forks of the policy, even if the file lacks some of their changes")
+	cmd.Flags().BoolVar(&o.merge, "merge", false, "resolve all forks of the policy, even if the file lacks some of their changes")
 	return cmd
 }
 

@@ -20,15 +20,15 @@ import (
 func Can(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "can [WHO] OPERATION PATH",
-		Short: "Say who may read or write a path, or whether somebody may, and why",
+		Short: "Check who may read or write a path, and by which rule",
 		Long: `Check whether the policy in force lets someone read or write a path, and show the rules that
 decide it.
 
 WHO is a name that the policy gives to a key, or a name in a client certificate such as
 cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.
-The answer leaves out what local_rules of an agent add for a name in a certificate.
+The answer does not include permissions that an agent's local_rules give to a certificate.
 
-Without WHO, list all names that have the right, including invited hosts. For a prefix, these
+Without WHO, list all names that have the permission, including invited hosts. For a prefix, these
 are the names that have it for the whole prefix.`,
 		Example: "  syncagent acl can web2 read /certs/web\n  syncagent acl can write /certs/web",
 		RunE:    cli.Run(env, runCan),

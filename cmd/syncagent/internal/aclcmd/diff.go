@@ -19,15 +19,15 @@ import (
 func Diff(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff FILE",
-		Short: "Show what a policy file would change: rights and values",
+		Short: "Show what a policy file would change: permissions and values",
 		Long: `Compare a policy file with the policy in force. The output lists
 
-  + -   rights that an identity would gain or lose at a prefix
-  =     rights that stay below a prefix where others are lost
+  + -   permissions that an identity would gain or lose at a prefix
+  =     permissions that stay below a prefix where others are lost
   ~ !   paths on this agent that would show another version, or lose their value
 
 Warnings name the hosts that could no longer read live paths, and the services that hosts would
-lose by leaving a group.`,
+lose by leaving a group. As with apply, a file without a serial inherits the current keep lines.`,
 		RunE: cli.Run(env, runDiff),
 	}
 }

@@ -28,21 +28,21 @@ func Handover(env *cli.Env) *cobra.Command {
 	var o handoverOptions
 	cmd := &cobra.Command{
 		Use:   "handover [KEY...]",
-		Short: "Hand the network to new admin keys",
-		Long: `Replace all admin keys by the KEYs. Hosts follow without a restart, also those that are away now
-or join by an older token or invitation. Policies of the replaced keys no longer count.
+		Short: "Rotate the admin keys",
+		Long: `Replace all admin keys with the KEYs. Hosts switch without a restart, including those that are
+offline now or join with an older token or invitation. Policies signed by the old keys become invalid.
 Open invitations stay valid, so the command names them: replace those that a former admin has.
 
-A KEY is a key file from ` + "`syncagent id new`" + `, or its peer ID; name a present key again to keep it.
-More than half of the present keys must sign, and one of the new ones. Repeat --admin-key, or
+A KEY is a key file from ` + "`syncagent id new`" + `, or its peer ID; name a current key again to keep it.
+A majority of the current keys must sign, and one of the new ones. Repeat --admin-key, or
 write several keys to one pipe.
 
 The new keys sign the policy in force. If a thief may have changed it, find the last good one
 with ` + "`syncagent acl log`" + `, and name it with --from.
 
 A host whose program is too old for handovers gets no later policy, and trusts the old keys until
-it is upgraded. The command names such hosts, and needs --cut-off to go on. It does the same for
-a host that is away and has not shown that it can follow.
+it is upgraded. The command names such hosts, and needs --cut-off to continue. It does the same for
+a host that is offline and is not known to support handovers.
 
 Without KEY, list the admin keys that each host trusts.`,
 		Example: "  syncagent acl handover new.key --admin-key admin.key\n" +
@@ -50,8 +50,8 @@ Without KEY, list the admin keys that each host trusts.`,
 		RunE: cli.RunWith(env, runHandover, &o),
 	}
 	cmd.Flags().StringArrayVar(&o.adminKeys, "admin-key", nil, "sign with the keys in `FILE`; - is standard input")
-	cmd.Flags().StringVar(&o.from, "from", "", "sign the policy with this `SERIAL`, and drop later changes, also revocations by the replaced keys")
-	cmd.Flags().BoolVar(&o.cutOff, "cut-off", false, "go on although some hosts cannot follow")
+	cmd.Flags().StringVar(&o.from, "from", "", "sign the policy with this `SERIAL`, and drop later changes, including revocations by the replaced keys")
+	cmd.Flags().BoolVar(&o.cutOff, "cut-off", false, "continue even if some hosts cannot switch to the new keys")
 	o.loss.add(cmd)
 	return cmd
 }

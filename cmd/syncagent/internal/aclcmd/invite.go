@@ -39,16 +39,16 @@ cloud-init:
   syncagent join @/run/invitation
 
 The invitation is a secret: anyone who has it can add hosts to the group until it expires. In the
-policy, such a host has its name and the end of its key. A host that is away for longer than
---away is retired: it loses its rights, and what it wrote stays.
+policy, such a host is listed under its name plus the end of its key. A host that is offline for
+longer than --away is retired: it loses its permissions, and what it wrote stays.
 
-Hosts of a --permanent invitation are never retired for silence, and --wait all waits for them while
+Hosts of a --permanent invitation are never retired automatically, and --wait all waits for them while
 their agent is stopped. Each keeps its place until an admin retires, revokes or admits it by name,
 so with --hosts 1 the invitation is for one host only.
 
-A host that came by one invitation and is given another gains its group, and counts for both.
+If you give a host a second invitation, it joins that group too, and counts towards both limits.
 
-It has the addresses of several members. If it will outlive them, add a DNS name with --peer.
+An invitation holds the addresses of several members. If these may change, add a DNS name with --peer.
 
   syncagent acl retire INVITATION   ends it; the hosts stay
   syncagent acl revoke INVITATION   also removes its hosts, and voids what they wrote
@@ -56,7 +56,7 @@ It has the addresses of several members. If it will outlive them, add a DNS name
 
 Without @GROUP, list the invitations. ` + "`syncagent hosts -l`" + ` shows which hosts joined with them.
 
-While the network is split, each part can admit as many hosts as --hosts allows. All of them
+During a network partition, each side can admit as many hosts as --hosts allows. All of them
 stay afterwards, and so does a stopped host that returns after another one took its place. No more
 hosts are admitted while 100 times --hosts, or 10,000, have stopped and are not retired yet.
 
@@ -66,10 +66,10 @@ is set. If a member rejects the invitation, an alarm on the new host says why.`,
 			"  syncagent acl invite @hosts --permanent --until 365d > invitation",
 		RunE: cli.RunWith(env, runInvite, &o),
 	}
-	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
+	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until `T`, a date or a duration")
 	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
-	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been silent for `D`, in days")
-	cmd.Flags().BoolVar(&o.permanent, "permanent", false, "its hosts stay until they are retired, however long they are stopped or silent")
+	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been offline for `D`, in days")
+	cmd.Flags().BoolVar(&o.permanent, "permanent", false, "keep its hosts until you retire them, however long they are offline")
 	cmd.MarkFlagsMutuallyExclusive("away", "permanent")
 	hostcmd.AddPeerFlag(cmd, &o.peers)
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)

@@ -19,8 +19,8 @@ func Log(env *cli.Env) *cobra.Command {
 		Use:   "log",
 		Short: "List the policy in force and earlier ones",
 		Long: `List the policies that the agent keeps, with the time at which each arrived here: the one in
-force, the last ten, forks that are not merged, and the last one of each admin key. Nothing counts
-in a policy that is marked "not trusted": its key is no admin key any more.
+force, the last ten, forks that are not merged, and the last one of each admin key. A policy marked
+"not trusted" has no effect, because the key that signed it is no longer an admin key.
 ` + "`syncagent acl show SERIAL` prints one of them.",
 		RunE: cli.Run(env, runLog),
 	}

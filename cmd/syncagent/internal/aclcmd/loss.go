@@ -36,7 +36,7 @@ type lossOptions struct {
 func (o *lossOptions) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.keep, "keep", false, "keep the live values and the deletes that would be lost")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost or replaced, or that deleted values or retired keys return")
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read rights")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read access")
 	cmd.MarkFlagsMutuallyExclusive("keep", "drop")
 }
 

@@ -20,9 +20,9 @@ func Pending(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:        "pending",
 		SuggestFor: []string{"waiting", "requests"},
-		Short:      "List the hosts that wait for admission",
+		Short:      "List the hosts that are waiting for admission",
 		Long: `List the hosts that ran ` + "`syncagent join`" + ` and whose agents have tried to connect in the last few
-minutes. The name is what the host calls itself. Anyone who can reach a member can appear here:
+minutes. Each host chooses its own name. Anyone who can reach a member can appear here:
 if you do not trust the network, compare the key with the output of ` + "`syncagent id`" + ` on the host.`,
 		RunE: cli.Run(env, runPending),
 	}

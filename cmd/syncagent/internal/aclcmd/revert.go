@@ -20,8 +20,8 @@ func Revert(env *cli.Env) *cobra.Command {
 	var o applyOptions
 	cmd := &cobra.Command{
 		Use:   "revert SERIAL",
-		Short: "Go back to an earlier policy",
-		Long: `Go back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists them.
+		Short: "Roll back to an earlier policy",
+		Long: `Roll back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists the serials.
 Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay, as do the
 rules that keep the writes of replaced keys. As with apply, live values are lost only with --drop.
 Invited hosts stay members by their invitation.`,
