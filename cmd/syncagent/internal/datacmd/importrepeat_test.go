@@ -47,6 +47,8 @@ func TestRefusedStreamSaysWhetherARepeatDeletes(t *testing.T) {
 	}{
 		{"too high", numbered("f", many), numbered("site/f", many), false},
 		{"too high, beside many other files", numbered("f", 3), append(numbered("site/f", 3), numbered("src/g", many)...), true},
+		{"too high, with renamed files", numbered("js/f", many), numbered("dist/js/g", many), false},
+		{"a short prefix", append(numbered("blog/g", many), numbered("shop/f", many)...), numbered("f", many), true},
 		{"too low", numbered("site/f", many), numbered("f", many), true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
