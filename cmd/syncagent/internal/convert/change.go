@@ -53,10 +53,7 @@ func explainJSON(err error) error {
 		if wrong.Field == "" {
 			return errorf("want a JSON object, not a %s", kind)
 		}
-		if wrong.Type.Kind() == reflect.Bool {
-			return errorf("%q: want true or false, without quotation marks", wrong.Field)
-		}
-		return errorf("%q: want a string, not a %s", wrong.Field, kind)
+		return wrongType(wrong.Field, wrong.Type, kind)
 	case errors.As(err, &syntax):
 		return errorf("not JSON, at byte %d", syntax.Offset)
 	case errors.Is(err, io.ErrUnexpectedEOF):
@@ -65,4 +62,19 @@ func explainJSON(err error) error {
 		return errorf(`"value_base64": not base64`)
 	}
 	return errorf("%s", strings.TrimPrefix(err.Error(), "json: ")) // an unknown field
+}
+
+// wrongType returns the error for a field that has another kind of JSON value than its type takes.
+func wrongType(field string, want reflect.Type, got string) error {
+	switch kind := want.Kind(); {
+	case kind == reflect.Bool:
+		return errorf("%q: want true or false, without quotation marks", field)
+	case kind >= reflect.Int && kind <= reflect.Uint64:
+		return errorf("%q: want a whole number, without quotation marks", field)
+	case kind == reflect.Map, kind == reflect.Struct:
+		return errorf("%q: want an object, not a %s", field, got)
+	case kind == reflect.Slice && want.Elem().Kind() != reflect.Uint8: // bytes are a string in base64
+		return errorf("%q: want an array, not a %s", field, got)
+	}
+	return errorf("%q: want a string, not a %s", field, got)
 }
