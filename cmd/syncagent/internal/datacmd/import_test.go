@@ -3,6 +3,7 @@ package datacmd
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"io"
 	"slices"
 	"strings"
@@ -37,6 +38,24 @@ func TestImportKeepsWhatOthersAddMeanwhile(t *testing.T) {
 	}
 	if got := agent.Paths(); !slices.Equal(got, []string{"/app/a", "/app/new"}) {
 		t.Errorf("the store has %s", got)
+	}
+}
+
+func TestInterruptedImportSaysWhatItWrote(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	agent := clitest.NewAgent()
+	archive := tarOf(t, numbered("f", 2500))
+	stdin := readerFunc(func(p []byte) (int, error) {
+		if len(agent.Paths()) > 0 {
+			interrupt()
+		}
+		return archive.Read(p[:min(len(p), 4096)])
+	})
+	var stderr strings.Builder
+	code := run(ctx, []string{"--socket", clitest.ServeKV(t, agent), "import", "-", "/app"}, stdin, io.Discard, &stderr)
+	if code != cli.ExitInterrupted || !strings.Contains(stderr.String(), "wrote at least 1000 paths") {
+		t.Errorf("exit code %d: %s", code, stderr.String())
 	}
 }
 

@@ -221,6 +221,9 @@ func (w *Writer) Failure(err error, done string) error {
 	}
 	w.printWarnings()
 	cause := api.ErrorOf(err)
+	if cause.Code == api.CodeCanceled { // the error will only say "interrupted", and one more write may have been on its way
+		w.env.Warn("%s at least %s before the interruption", done, api.Counted(w.Written, "path"))
+	}
 	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), cause).WithHint("%s", cause.Hint)
 }
 
