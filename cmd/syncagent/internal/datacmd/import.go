@@ -164,6 +164,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if !o.watch {
 		return err
 	}
+	o.Exclude = append(o.Exclude, i.CopyPatterns()...)
 	return watchImport(ctx, env, prefix, source, o.ImportOptions)
 }
 

@@ -104,7 +104,9 @@ func (c *census) match(gone []string) (matches map[shift]matched, inputs int, er
 		name := record.Relative(c.prefix, path)
 		whole[name] = true
 		for dir, rest := range splits(name) {
-			shortened[rest] = append(shortened[rest], shift{dir: dir})
+			if !isKubeletDated(dir) { // nobody can have meant that prefix
+				shortened[rest] = append(shortened[rest], shift{dir: dir})
+			}
 		}
 	}
 	vanished, err := c.vanishedDirs(whole)

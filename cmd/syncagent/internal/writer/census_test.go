@@ -28,6 +28,7 @@ func TestFindShift(t *testing.T) {
 		{"a short prefix and equal sites", "s/a s/b t/a t/b", "a b a b", shift{dir: "s", several: true}},
 		{"a short prefix keeps nothing", "k s/a s/b t/c t/d", "k a b", shift{}},
 		{"half of the input", "s/a s/b t/c t/d", "a b x y", shift{}},
+		{"copies of the kubelet", "..2027_01_01_1/a ..2027_01_01_1/b", "a b", shift{}},
 		{"one page", "s/a s/b t/a", "a a", shift{}},
 		{"one path", "a", "s/a", shift{}},
 		{"half of the prefix", "a b c d", "s/a s/b c d", shift{}},

@@ -97,6 +97,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return Changes{}, err
 	}
 	i.noteRemarks()
+	i.warnOfCopies(ctx)
 	i.printModes()
 	if i.report == (importReport{}) {
 		return Changes{}, cli.Usagef("%s has no files", from).

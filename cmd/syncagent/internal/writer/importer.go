@@ -45,6 +45,7 @@ type Importer struct {
 	report  importReport
 	modes   modeWarnings
 	private madePrivate
+	kubelet kubeletCopies
 	started time.Time
 	source  string // the name of the input
 	dir     string // whose files are taken; empty: the input is a stream, or one file
@@ -78,12 +79,16 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
+	kubelet, err := newKubeletCopies(o.Include, prefix, source)
+	if err != nil {
+		return nil, cli.Usagef("%v", err)
+	}
 	o.DryRun = o.DryRun || o.Diff
 	w.DryRun = o.DryRun
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
-		census: census{prefix: prefix, stored: map[[16]byte]bool{}},
+		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet,
 	}
 	return i, nil
 }
@@ -132,6 +137,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	if err == nil {
 		i.noteEnd(ctx)
+		i.warnOfCopies(ctx)
 	}
 	if err != nil || !i.Delete {
 		return err
@@ -151,7 +157,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		if remark != "" {
 			i.remarks[remark] = append(i.remarks[remark], name)
 		}
-		return nil
+		return i.keepCopy(v)
 	}
 	path := record.Join(i.prefix, name)
 	if i.leavesToMirror(v, path) {
@@ -183,6 +189,9 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool
 	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
 		return false, ""
 	}
+	if i.leavesOutCopy(ctx, v) {
+		return false, kubeletRemark
+	}
 	tool := filter.LeftOut(name)
 	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
 	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
@@ -202,9 +211,13 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 	return has
 }
 
-// link imports a file of an archive whose content came before under another name. The store has it by now.
+// link imports a file of an archive whose content came before under another name. The store has it by now, unless it was a
+// copy of the kubelet.
 func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
 	target := record.Join(i.prefix, v.Link)
+	if content, kept := i.kubelet.leftOut.contents[target]; kept {
+		return i.linkToUnwritten(ctx, path, v, content)
+	}
 	err := i.compareBatch(ctx)
 	if err == nil {
 		err = i.writer.Flush(ctx)
@@ -217,7 +230,7 @@ func (i *Importer) link(ctx context.Context, path string, v *convert.Value) erro
 		return i.skip(path, v.Name, lost)
 	}
 	if content, changed := i.unwritten.contents[target]; changed {
-		return i.diffLink(ctx, path, v, content)
+		return i.linkToUnwritten(ctx, path, v, content)
 	}
 	_, content, err := i.env.Agent().Download(ctx, target, "")
 	switch {

@@ -84,7 +84,7 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 		path := record.Join(i.prefix, name)
 		leftOut := v.Remark != "" || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
 		inScope := len(within.only) == 0 || record.AnyCovers(within.only, path)
-		if leftOut || !inScope || seen[hashOf(path)] {
+		if leftOut || i.leavesOutCopy(ctx, v) || !inScope || seen[hashOf(path)] {
 			return nil
 		}
 		seen[hashOf(path)] = true
