@@ -37,23 +37,23 @@ Writes continue during the backup. "-" is standard output. The backup contains n
 what the agent may read: keep copies of identity.key and admin.key elsewhere.
 
 You do not need a backup to replace a single host: it fetches everything from the others.
-A backup is for the loss of all hosts.
+A backup is for disaster recovery, after all hosts are lost.
 
 With --recipient age1... the file is encrypted for that age identity (age-keygen makes
 one). Otherwise anyone with the file can read the values; its mode is 0600.
 
-The file records what it does not cover. On a host that may read only a part, the command warns.
+The file records what it does not cover. The command warns if this host may not read everything.
 It exits with 8 and leaves an earlier FILE unchanged if a value that this host may read has not
 arrived, or if an empty backup would replace one with values. --partial accepts all three.
 
 If this host has given up waiting for a value, and its author is retired, the command only warns.
-It keeps the earlier file once, as FILE.before-loss-TIME.
+The first time, it keeps the earlier file as FILE.before-loss-TIME.
 
 If a value is damaged on this host, the backup is written without it, the command names its path,
 and the exit code is 8. Back up again when this host has fetched the value, or on another host. An
 incomplete backup keeps the file that it replaces as FILE.before-damage, unless that exists.
 
-syncagent restore-backup restores it, and with --dry-run only verifies it.`,
+syncagent restore-backup restores a backup. With --dry-run, it only verifies the file.`,
 		Example: "  syncagent backup /var/backups/syncagent-$(date +%F)",
 		RunE:    cli.RunWith(env, runBackup, &o),
 	}

@@ -21,11 +21,11 @@ func Compact(env *cli.Env) *cobra.Command {
 		Use:        "compact",
 		SuggestFor: []string{"gc", "vacuum", "prune", "defrag", "clean"},
 		Short:      "Free the disk space of replaced and deleted values now",
-		Long: `Free the disk space of replaced and deleted values now. Agents do this on their own; the command
+		Long: `Free the disk space of replaced and deleted values now. Agents do this automatically; the command
 is only useful before you retire a host.
 
 Each agent compacts the writes that were made through it. All hosts then delete the old data.
-Versions that this agent may still show as history (store.history) stay. The command prints how
+Versions within the retention time of this agent (store.history) stay. The command prints how
 much it frees; with --dry-run it only prints that. These figures leave out the values;
 syncagent status has the size of the data directory.
 

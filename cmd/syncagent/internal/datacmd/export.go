@@ -48,14 +48,15 @@ a tar file and JSON lines keep them as they are. A path with other paths below i
 file: in a directory or tar file it is left out and reported, and the exit code is 8.
 
 --format env writes NAME="VALUE" for EnvironmentFile= of systemd, or for a shell. In the names,
-/ . and - become _. What cannot be a variable is left out and reported in the same way.
+/ . and - become _. Values that cannot be variables are left out and reported in the same way.
 
 An export is not a backup: it has no history, authors or expiry times. It warns if this host may not
 read all of PREFIX, and writes nothing if values have not arrived yet (exit code 9); --partial accepts
-both. A file keeps its owner, and its content if PREFIX never had a value (exit code 3).
+both. An existing file keeps its owner. If PREFIX never had a value, the file is not overwritten
+(exit code 3).
 
 With --backup, read the values from a backup instead of the agent. This works on any host,
-whatever its rights. Use it to restore older values: export them, check them, and import them
+whatever its permissions. Use it to restore older values: export them, check them, and import them
 again. If the backup does not cover all of PREFIX, nothing is written and the exit code is 8;
 --partial exports the part that it has. Damaged values are reported, and the exit code is 8.
 A backup of another network, or one whose policy no admin of this host has signed, needs --foreign.`,
@@ -64,7 +65,7 @@ A backup of another network, or one whose policy no admin of this host has signe
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")
 	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
-	cmd.Flags().BoolVar(&o.partial, "partial", false, "export what there is, even if that is only a part of PREFIX")
+	cmd.Flags().BoolVar(&o.partial, "partial", false, "export the available values, even if they are only a part of PREFIX")
 	cmd.Flags().BoolVar(&o.foreign, "foreign", false, "accept a backup of another network, or of admins that this host does not trust")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd

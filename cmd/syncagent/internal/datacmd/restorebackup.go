@@ -38,16 +38,16 @@ func RestoreBackup(env *cli.Env) *cobra.Command {
 	var o restoreBackupOptions
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE|-",
-		Short: "Fill a stopped agent's store from a backup",
-		Long: `Fill a stopped agent's store from a backup; "-" is standard input. The data directory must be
+		Short: "Restore a stopped agent's store from a backup",
+		Long: `Restore a stopped agent's store from a backup; "-" is standard input. The data directory must be
 empty. Every signature and hash is verified, and the result is compared with what the agent
 showed. Values that are left out are named, with the reason. If one is damaged or missing, the rest
 is restored and the exit code is 8.
 
 If this host would drop values that the backup holds, usually because it may not read them,
-nothing is written and the exit code is 6. Give it the rights with --group, or accept the loss
-with --drop. The command warns of what the backup never covered, and --dry-run exits with 8 if
-values had not arrived at the host that made it. --partial accepts both.
+nothing is written and the exit code is 6. Give it read access with --group, or accept the loss
+with --drop. The command warns if the backup does not cover all paths. --dry-run exits with 8 if
+the host that made the backup was still waiting for values. --partial accepts both.
 
 Take a damaged or missing value from another backup. A value that is dated ahead of this host's
 clock appears when the clock is set. If the policy does not allow its author, compare admins in
@@ -66,7 +66,7 @@ or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints
 --dry-run prints a new token, and restore-backup admits an identity that the backup's policy
 does not have. If the backup is older than that key, add --new-admin to both.
 
-With the file of a fleet, install that file and run ` + "`syncagent config prepare`" + ` in place of join.
+If your fleet shares one configuration file, install it and run ` + "`syncagent config prepare`" + ` instead of join.
 If --group does not make the host a member, it also joins @hosts, or else gets a peer rule.`,
 		RunE: cli.RunWith(env, runRestoreBackup, &o),
 	}

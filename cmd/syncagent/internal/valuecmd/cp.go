@@ -25,7 +25,7 @@ PREFIX/a/b becomes TARGET/a/b, with or without a slash. A target keeps its mode 
 none. A warning names each target whose mode becomes wider.
 
 Without -f, nothing is written if a target has another value, mode or expiry (exit code 6).
-Nothing is written either if this host may not read all of the source, or still waits for some of it.`
+Nothing is written either if this host may not read all of the source, or has not received all of it.`
 
 // Cp returns the command `syncagent cp`.
 func Cp(env *cli.Env) *cobra.Command {
@@ -60,7 +60,7 @@ changed in the meantime. If it is interrupted, run it again.`,
 
 func copyCommand(env *cli.Env, o *copyOptions, cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = cli.RunWith(env, runCopy, o)
-	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "take all paths at and below the prefix")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "include all paths at and below the prefix")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "overwrite targets that have a value")
 	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)

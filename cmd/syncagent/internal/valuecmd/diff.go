@@ -24,8 +24,8 @@ func Diff(env *cli.Env, comparePeer cli.RunFunc) *cobra.Command {
 		Long: `Print a unified diff between an earlier version of a path and its current value. VERSION is
 one that "syncagent history" lists; the default is the previous one.
 
-Private values, whose mode does not let others read them, and binary values only show that they
-differ, unless --reveal is given. Values over 16 MiB never show their lines.
+For binary values and private ones, whose mode does not let others read them, diff only says that
+they differ; --reveal shows the lines. Values over 16 MiB never show their lines.
 
 The exit code is 0 whether or not the values differ. It is 3 if this agent does not have the
 earlier version, and 9 if one of the two has not arrived yet.

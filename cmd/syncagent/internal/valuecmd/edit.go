@@ -26,8 +26,8 @@ func Edit(env *cli.Env) *cobra.Command {
 		Use:   "edit PATH",
 		Short: "Change the value of a path in an editor",
 		Long: `Open the value of a path in $VISUAL, $EDITOR or vi, and write it back if it has changed. The
-value keeps its mode and expiry. A path without a value starts empty. If the value has no line
-feed at its end, the one that editors add is dropped.
+value keeps its mode and expiry. A path without a value starts empty. If the value has no
+trailing newline, the one that editors add is dropped.
 
 Nothing is written if the editor fails, leaves the file empty, or if this agent has received
 another value in the meantime (exit code 6). The error then names the file with your text.

@@ -28,8 +28,8 @@ func Get(env *cli.Env) *cobra.Command {
 		Use:        "get PATH [VERSION]",
 		SuggestFor: []string{"cat", "read", "show"},
 		Short:      "Print the value of a path",
-		Long: `Print the value of a path exactly as it was written; only on a terminal are control characters
-spelled out. With -o json, print the entry with its metadata; the value is in value_base64.
+		Long: `Print the value of a path exactly as it was written. On a terminal, control characters are
+escaped. With -o json, print the entry with its metadata; the value is in value_base64.
 
 With VERSION, print an earlier value that "syncagent history" lists. With --at, print the value
 that "syncagent restore --at" would bring back. TIME is an age such as 10m or 2d, a time of today

@@ -52,7 +52,7 @@ func History(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"log", "versions", "blame", "who", "changes", "audit"},
 		Short:      "List the versions of a path, or who changed what below a prefix",
 		Long: `List the known versions of a path, newest first, including those that lost to a later write
-of another host. If a client signed a version with its own key, HOST is the host that took the
+of another host. If a client signed a version with its own key, HOST is the host that accepted the
 write.
 
 For a prefix, list who last wrote or deleted each path below it, and when. If PREFIX is a path
@@ -64,8 +64,8 @@ as 1h, a time of today such as 10:30, or one such as 2026-12-18T10:30:00Z.
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
 value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
 "syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
-prints it. A time in the list selects its version with --at; it has milliseconds if others share
-its second.
+prints it. You can pass a time from the list to their --at. Times have milliseconds if several
+versions were written in the same second.
 
 ` + valuesHelp,
 		RunE: cli.RunWith(env, runHistory, &o),

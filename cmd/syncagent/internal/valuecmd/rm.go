@@ -36,7 +36,7 @@ rm -r asks for confirmation; in a script, pass -y. It deletes the paths that exi
 starts, in atomic writes of up to 1,000 paths. Deleted values can be restored for seven days:
 see syncagent history and syncagent restore.
 
-On a host that may not read the path, or still waits for its value, use -f: it deletes whatever is
+On a host that may not read the path, or has not received its value, use -f: it deletes whatever is
 there. rm -r deletes nothing unless this host knows all paths below the prefix.`,
 		RunE: cli.RunWith(env, runRm, &o),
 	}

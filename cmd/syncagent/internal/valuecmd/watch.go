@@ -28,8 +28,9 @@ func Watch(env *cli.Env) *cobra.Command {
 		Long: `Print the current values at and below the prefixes, then "synced", then every change when it
 becomes visible on this agent, until interrupted.
 
-A time selects its version with --at. In a pipe or file it has milliseconds only if the path changes
-again within the second, so a line waits until its second is over. With -o json no line waits.
+You can pass the time of a line to --at of get and restore. In a pipe or file, a time has
+milliseconds only if the path changes again in the same second, so each line is delayed until that
+second ends. -o json prints without delay.
 
 With -o json, each line has a cursor. watch --since CURSOR resumes after that line without
 missing a change. If the cursor is too old or from another agent, it prints "reset" and starts

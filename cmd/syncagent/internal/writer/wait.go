@@ -24,11 +24,11 @@ const (
 // WaitHelp ends the help of every command with --wait.
 const WaitHelp = `
 
-With --wait, the command returns when these hosts have the result, also if there was nothing to write:
+With --wait, the command returns when these hosts have the result, even if there was nothing to write:
 
   N           N hosts for each path, including this one
   all         all hosts that may read it, except stopped ones that were invited without --permanent
-  connected   those of them that are connected
+  connected   like all, but only the hosts that are connected
   HOST,...    the named hosts: alias, name or end of the ID
 
 --for selects the stage that they must reach:
@@ -38,10 +38,11 @@ With --wait, the command returns when these hosts have the result, also if there
   triggered   the commands that run after a change have succeeded
 
 Hosts without a mirror for the paths count only for stored. With N, each path must reach a later stage
-on N of the answering hosts that mirror it, or on all of them. If the hosts need longer than --timeout
-(10s; for triggered, the time of their splay, waves and probes is added) or a command fails, the
-exit code is 7, and the progress of each host is printed. After the timeout, hosts have one more
-second to say where they stand.`
+on N of the answering hosts that mirror it, or on all of them if there are fewer.
+
+If a command fails or the wait times out, the exit code is 7, and the progress of each host is
+printed. --timeout is 10s by default; for triggered, the time for splay, waves and probes is added.
+After the timeout, hosts have one more second to report their progress.`
 
 // AddWaitFlags adds --wait and --for to a command, and their description to its help.
 func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {

@@ -39,7 +39,7 @@ type Options struct {
 
 // AddKeyFlag adds --key, which signs the writes with the user's key.
 func (o *Options) AddKeyFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.Key, "key", "", "sign the write with the identity key in `FILE`, and use its rights instead of the agent's")
+	cmd.Flags().StringVar(&o.Key, "key", "", "sign the write with the identity key in `FILE`, and use its permissions instead of the agent's")
 }
 
 // Writer sends the writes of one command. Write sends one at once. Add and Change collect changes, and send them in atomic writes that
