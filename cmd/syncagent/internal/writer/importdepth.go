@@ -90,13 +90,14 @@ func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 
 // undoHint says how to undo the writes of a refused stream. They change what the next import finds, so a retry may pass.
 func (i *Importer) undoHint(ctx context.Context, gone []string) string {
-	undo := fmt.Sprintf("`syncagent restore %s --at %s` undoes what was written", shell.Quote(i.prefix), cli.FormatAt(i.started))
+	quotedFlags := "--at " + cli.FormatAt(i.started) + agentFlags(i.env)
+	undo := fmt.Sprintf("`syncagent restore %s %s` undoes what was written", shell.Quote(i.prefix), quotedFlags)
 	s, err := i.shiftOfRepeat(ctx, gone)
 	switch {
 	case err != nil:
-		return "repeating this command may delete them, even without -y; " + undo
+		return "repeating this command may delete the stored paths, even without -y; " + undo
 	case !s.isMistake():
-		return "repeating this command would delete them, even without -y; " + undo
+		return "repeating this command would delete the stored paths, even without -y; " + undo
 	}
 	return undo
 }

@@ -109,8 +109,9 @@ func (i *Importer) warnOfCopies(ctx context.Context) {
 	}
 	i.env.Warn("an earlier import stored the kubelet's copies of a volume below %s; they may be public even if the originals are private", i.prefix)
 	i.env.Hint("remove the copies; if they held a key or password, replace it with a new one afterwards:")
+	quotedAgent := agentFlags(i.env)
 	for _, dir := range slices.Sorted(maps.Keys(stored)) {
-		i.env.Hint("`syncagent rm -r %s`", shell.Quote(dir))
+		i.env.Hint("`syncagent rm -r %s%s`", shell.Quote(dir), quotedAgent)
 	}
 }
 
