@@ -26,6 +26,16 @@ syncagent put /config/app/app.ini one`)
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
 		},
+		example{begins: "web1$ syncagent mirror /scratch"},
+		example{ // the real mirror can take the directory afterwards
+			begins: "syncagent services remove scratch", on: "web1",
+			then: "web1: syncagent mirror /config/nginx /etc/nginx --service nginx --check 'nginx -t'; syncagent services remove nginx",
+		},
+	)
+	r.read("docs/checks.md",
+		example{begins: "web2$ syncagent put /config/nginx", then: "web2: syncagent rm /config/nginx/conf.d/shop.conf"},
+		example{begins: "web2$ syncagent put /config/lb"},
+		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 	)
 	r.read("docs/mirror-rules.md",
 		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
