@@ -24,6 +24,7 @@ func TestCheckLikeMakeJudgesTheChangeInEveryRun(t *testing.T) {
 			b := checkedBench(t, likeMake(recipe))
 			needAccessTimes(t, b.state)
 			b.write("neighbour", "1")
+			b.src.hlc = record.HLCFromMilli(time.Now().Add(-time.Hour).UnixMilli()) // newer than the live file, so it gets no stamp
 			b.src.write(put("/p/a", "bad"))
 			for try := range 2 {
 				if err := b.once(); !errors.Is(err, ErrIncomplete) {
