@@ -127,3 +127,23 @@ func TestReplacementRefusesTheChangeIfNoSecondViewCanBeMade(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestReplacementThatSpoilsAMountGetsAnotherView(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "true")
+	b.opt.Swap = SwapDirectory // without it there is a second kind of view to fall back to
+	b.mustOnce()
+	b.src.write(put("/p/a", "2"))
+	m := b.mirror()
+	withoutSandbox(m)
+	spoilt := m.run
+	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+		if len(c.Via) == 0 {
+			t.Error("the check runs without a view")
+		} else if os.Remove(b.path("a")) == nil {
+			return spoilt(ctx, c, stdin, env)
+		}
+		return runCommand(ctx, c, stdin, env)
+	}
+	must(t, m.Once(t.Context()))
+}
