@@ -17,6 +17,9 @@ func handOut(file string, hosts ...string) (steps string) {
 // startsFromFile makes a host part of the fleet. It must not be repeated during the start: the agent cannot read the new copy of the file.
 const startsFromFile = "install -m 0600 syncagent.yaml /etc/syncagent/; systemctl enable --now syncagent"
 
+// setUpByJoin gives a host of the fleet the configuration that join writes, which has no invitation. The host keeps its identity.
+const setUpByJoin = "systemctl stop syncagent; rm /etc/syncagent/syncagent.yaml; syncagent join @syncagent.yaml; systemctl start syncagent"
+
 // fleetOf is network for a fleet from one file, which all hosts have in the home of root. web1 also has the admin key where commands
 // find it, in place of the flag that a reader adds to them.
 func fleetOf(t *testing.T, hosts, members int) *reader {
@@ -68,7 +71,7 @@ func TestFleet(t *testing.T) {
 		example{begins: "#cloud-config", except: "so does cloud-init"},
 		example{begins: "web1$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
-		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3")},
+		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3") + "web3: " + setUpByJoin},
 		example{begins: "web1$ syncagent hosts -l", then: "web1: syncagent get /motd | grep still; syncagent get /ready"},
 		example{begins: "for host in", on: "web1", before: "web1: " + wipe + "web2: " + wipe + "web3: " + wipe},
 		example{

@@ -78,7 +78,7 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 		example{begins: "web1$ syncagent acl revoke web3", before: "web3: " + writes("kept") + loaded},
 		example{begins: "syncagent acl invite", on: "web1"},
 		example{
-			begins: "install -m 0600 invitation", on: "web1 web2", before: handOut("invitation", "web2"),
+			begins: "install -m 0600 invitation", on: "web1 web2", before: handOut("invitation", "web2") + "web2: " + setUpByJoin,
 			then: "web1: syncagent hosts -l | grep -c invite-hosts-2 | grep 2",
 		},
 		example{
