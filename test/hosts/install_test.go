@@ -3,6 +3,12 @@ package hosts
 import "testing"
 
 func TestInstall(t *testing.T) {
+	const (
+		movesBack = "systemctl stop syncagent; mv -T /srv/syncagent /var/lib/syncagent; sed -i /^data_dir:/d /etc/syncagent/syncagent.yaml; " +
+			"rm /etc/systemd/system/syncagent.service.d/data.conf; systemctl daemon-reload; systemctl start syncagent"
+		followsServices = `echo '"@hosts": {mirrors: [{name: group, prefix: /group, dir: /srv/group}]}' >services.yaml; ` +
+			"syncagent put /group/a first; syncagent services apply services.yaml; syncagent services enable --wait"
+	)
 	r := network(t, 2, 0)
 	r.read("docs/install.md",
 		example{begins: "make deb", except: "these hosts have the result; configs/package_test.go makes the others"},
@@ -15,13 +21,23 @@ func TestInstall(t *testing.T) {
 			begins: "install -d", on: "web1", then: "web1: setpriv --reuid=syncagent touch /srv/conf/a",
 			before: "web1: syncagent init --name web1; systemctl enable --now syncagent; syncagent mirror /certs/web /etc/ssl/web --service web",
 		},
+		example{ // web1 is still alone, so the value can only come from the moved store
+			begins: "systemctl stop syncagent", on: "web1", before: "web1: syncagent put /moved yes",
+			then: "web1: syncagent get /moved; syncagent put /moved again; [ ! -e /var/lib/syncagent/store ]",
+		},
 		example{
 			begins: "syncagent leave", on: "web1", then: "web1: syncagent get /certs/web/a | grep kept",
-			before: "web1: echo kept | syncagent put /certs/web/a -; mkdir old; dpkg-deb -R syncagent_1_amd64.deb old; sed -i 's/^Version: .*/Version: 0.0.0~0/' old/DEBIAN/control; dpkg-deb -Znone -b old syncagent_OLD.deb\n" +
+			before: "web1: " + movesBack + "\n" +
+				"web1: echo kept | syncagent put /certs/web/a -; mkdir old; dpkg-deb -R syncagent_1_amd64.deb old; sed -i 's/^Version: .*/Version: 0.0.0~0/' old/DEBIAN/control; dpkg-deb -Znone -b old syncagent_OLD.deb\n" +
 				"web2: syncagent join TOKEN --name web2; systemctl enable --now syncagent\n" +
 				"web1: syncagent acl admit 'identity web2 12D3KooW...'; syncagent put /ready yes --wait all",
 		},
-		example{begins: "syncagent join \"$(cat", on: "web1", before: "web1: rm /etc/syncagent/syncagent.yaml"},
+		example{
+			begins: "syncagent join \"$(cat", on: "web1",
+			before: "web1: " + followsServices + "\nweb1: apt-get purge -y syncagent; apt-get install -y ./syncagent_1_amd64.deb",
+			then: "web1: syncagent mirror /certs/web /etc/ssl/web --service web\n" +
+				"web1: syncagent put /group/a reinstalled --wait all --for triggered; grep reinstalled /srv/group/a; ! syncagent status | grep mirror-gone",
+		},
 		example{
 			begins: "syncagent join TOKEN --name app1", on: "web2", before: "web2: " + lost + "; useradd -m ann",
 			with: map[string]string{"syncagent join": "cd /home/ann; runuser -u ann -- syncagent join", "syncagent agent": "runuser -u ann -- syncagent agent"},
