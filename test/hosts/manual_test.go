@@ -44,4 +44,5 @@ syncagent acl apply policy.txt; echo new >tls.key`)
 		example{begins: "syncagent ls --index", on: "web1", with: map[string]string{"grpcurl": ": grpcurl", "$S": socket}},
 		example{begins: "curl --unix-socket $S -o cpu.pb", on: "web1", with: map[string]string{"$S": socket, "seconds=10": "seconds=1", "go tool pprof": "test -s"}},
 	)
+	searchAfterTheft(r)
 }
