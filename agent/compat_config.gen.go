@@ -50,8 +50,8 @@ type Config struct {
 	// admin.key and policy.txt lie beside it.
 	File string `yaml:"-"`
 
-	// What this host calls itself in its log, and while it waits to be admitted. Empty: the host name. Later the other hosts use the
-	// name that the policy gives to its identity.
+	// The name of this host in its log, and while it waits to be admitted. Empty: the host name. Once it is admitted, other hosts use
+	// its name in the policy.
 	Name string `yaml:"name"`
 
 	// Directory of the store and of the mirrors' state. Only one agent may use it.
@@ -65,25 +65,25 @@ type Config struct {
 	// Trust exactly the keys in `admins`, even if they have handed the network over to others.
 	AdminsFixed bool `yaml:"admins_fixed" newer:"true"`
 
-	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. A name stands for one of its
-	// addresses, and many hosts resolve their own name to loopback, so prefer 0.0.0.0:7424 or an IP address.
+	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. Open this port in the firewall.
+	// Prefer 0.0.0.0:7424 or an IP address: a host name binds only one of its addresses, which is often loopback.
 	Listen []string `yaml:"listen" default:"/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"`
 
-	// Addresses at which others reach this agent. Only needed behind NAT and in containers.
+	// Addresses to advertise to other agents. Only needed behind NAT and in containers.
 	Announce []string `yaml:"announce"`
 
-	// Agents to dial first: host:port, or multiaddresses with or without /p2p/ID. The agent learns of the others from them, and
-	// remembers them. Two or three are enough.
+	// Seed hosts to connect to first: host:port, or multiaddresses with or without /p2p/ID. The agent discovers the other hosts through
+	// them, and remembers their addresses. Two or three are enough.
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
 
 	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/fleet.md.
 	NetworkToken string `yaml:"network_token" newer:"true" env:"no"`
 
 	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.
-	// With an invitation, the host makes its identity at the first start.
+	// With an invitation, the host generates its identity key at the first start.
 	Invitation string `yaml:"invitation" newer:"true" env:"no"`
 
-	// The same in a file of its own.
+	// A file that contains the invitation, as an alternative to the setting above.
 	InvitationPath string `yaml:"invitation_file" newer:"true" path:"true"`
 
 	// The signed policy that a new host starts with, in place of the file policy.txt. `syncagent acl apply` changes the policy.
@@ -91,13 +91,13 @@ type Config struct {
 
 	API APIConfig `yaml:"api"`
 
-	// What local users may do through the socket, within what this agent may do. Without entries, anyone who can open the socket has
-	// the rights of this agent. With entries, only root and the agent's own user keep them. Others have the rights of all entries for
-	// the user and its groups; without an entry they are refused. Entries look like this:
+	// Permissions of local users on the socket; they never exceed the agent's own. If the list is empty, anyone who can open the socket
+	// has the agent's permissions. Otherwise only root and the agent's user do. Other users get the permissions of all entries that
+	// match them or their groups, and are refused if none matches. Entries look like this:
 	//   - {user: deploy, rules: ["/certs rw", "/public read"]}     # read, write or rw, for the path and all below it
 	//   - {group: ops, rules: ["/ rw", control]}                   # control: reload, pause, policy, names in status
 	//   - {user: grafana, as: grafana}                             # what the policy allows to the identity grafana
-	// An entry for a name in a client certificate (cn:NAME, spiffe://...) adds to its rights over TLS, and does not count for the socket:
+	// An entry for a name in a client certificate (cn:NAME, spiffe://...) adds to its permissions over TLS, and does not affect the socket:
 	//   - {user: "cn:acme", rules: ["/certs rw"]}                  # this agent signs its writes; it never gets control
 	LocalRules []LocalRuleConfig `yaml:"local_rules" reload:"true"`
 
@@ -131,13 +131,13 @@ type Config struct {
 
 // APIConfig says where the API is served.
 type APIConfig struct {
-	// The local API. Without local_rules for users or groups, anyone who can open this socket has the rights of this agent.
+	// The local API. Without local_rules for users or groups, anyone who can open this socket has the agent's permissions.
 	Socket     string   `yaml:"socket" default:"/run/syncagent/agent.sock" path:"true"`
 	SocketMode FileMode `yaml:"socket_mode" default:"0660"`
 	// Group of the socket; empty: the group that the agent runs as.
 	SocketGroup string `yaml:"socket_group"`
-	// For everyone who reaches this port: status page (/), health (/healthz, /readyz), metrics (/metrics), and the answers to
-	// challenges of certificate authorities that are stored below /acme. No other paths or values. Empty: do not listen.
+	// The HTTP port, which needs no authentication: status page (/), health checks (/healthz, /readyz), Prometheus metrics (/metrics),
+	// and the responses to ACME challenges that are stored below /acme. It serves no other paths or values. Empty: do not listen.
 	HTTP string `yaml:"http" default:"127.0.0.1:7425"`
 	// The API for other hosts, over TLS 1.3. Clients need a certificate, which `syncagent cert` makes:
 	//   - of an identity key: the client can do what both that identity and this agent may do
@@ -145,7 +145,7 @@ type APIConfig struct {
 	//     local_rules adds
 	// The files are in PEM form, and are read again when they change.
 	TLS TLSConfig `yaml:"tls"`
-	// A file with one word, the password for names of paths on the status page at api.http (Authorization: Bearer WORD).
+	// A file with one word: the password that makes the status page at api.http show path names (Authorization: Bearer WORD).
 	TokenFile string `yaml:"token_file" reload:"true" path:"true"`
 }
 
@@ -164,22 +164,22 @@ type StoreConfig struct {
 	// With less free space than this on the disk of data_dir, the agent refuses puts, and fetches no large values. Below half of it,
 	// it takes no data from other hosts. Reads, local deletes and mirrors continue.
 	MinFree Size `yaml:"min_free" default:"256MiB"`
-	// How long replaced and deleted values can be brought back, at least 7d. If a value changes more often than every half minute,
-	// the last one of each half minute is kept. Each takes disk space like a current value, on every host that may read it.
+	// Retention of replaced and deleted values, at least 7d. If a value changes more often than every 30 seconds, the last version of
+	// each 30 seconds is kept. Each version takes disk space like a current value, on every host that may read it.
 	History Duration `yaml:"history" default:"7d"`
-	// How long deletes made through this agent are remembered, at least 30d. A host that was away for longer can bring deleted
-	// values back. Until then each delete costs some 300 bytes on every host.
+	// How long deletes made through this agent are remembered (as tombstones), at least 30d. A host that was offline for longer can
+	// bring deleted values back. Each tombstone takes about 300 bytes on every host.
 	Deletes Duration `yaml:"deletes" default:"90d" newer:"true"`
 }
 
 // LimitsConfig bounds what callers of the API can take, and peers.
 type LimitsConfig struct {
-	// API requests served at the same time. More are refused with the code busy.
+	// Maximum number of concurrent API requests. More are refused with the code busy.
 	Requests int `yaml:"requests" default:"1024" reload:"true"`
-	// Watches open at the same time. A busy one takes some 100 KiB of memory.
+	// Maximum number of open watches. A busy one takes about 100 KiB of memory.
 	Watches int `yaml:"watches" default:"10000" reload:"true"`
-	// Bytes a second that the agent receives from and sends to one peer. Bursts may be 64 times as large. A peer that wants more is
-	// served more slowly; nothing is refused or lost.
+	// Bandwidth limit for each peer, in bytes per second received and sent. Bursts may be 64 times as large. Traffic above the limit is
+	// throttled; nothing is refused or lost.
 	PeerBytes Size `yaml:"peer_bytes" default:"32MiB" reload:"true"`
 	// How many new agents one peer may introduce in an hour. An agent counts as new after its first start and after a loss of
 	// data_dir. Data of further agents arrives later. An invited host counts as 1/64 of an agent. Raise this if you recreate hosts all
@@ -193,11 +193,11 @@ type LimitsConfig struct {
 type LogConfig struct {
 	// debug (with a line per API request), info, warn or error.
 	Level string `yaml:"level" default:"info" oneof:"debug info warn error" reload:"true"`
-	// Levels of single parts; empty: as above. The field "part" of a log line names its part.
+	// Log levels of individual components; empty: the level above. The field "part" of a log line names its component.
 	Levels LevelsConfig `yaml:"levels"`
 	// auto (text on a terminal, JSON otherwise), text or json.
 	Format string `yaml:"format" default:"auto" oneof:"auto text json"`
-	// Log a line at level info for each API request: caller, method, duration and result. Paths and values are never logged.
+	// Access log: a line at level info for each API request: caller, method, duration and result. Paths and values are never logged.
 	Requests bool `yaml:"requests" reload:"true"`
 }
 
@@ -207,7 +207,7 @@ type LevelsConfig struct {
 	Store string `yaml:"store" oneof:"debug info warn error" reload:"true"`
 	// Peers, synchronisation, gossip.
 	Network string `yaml:"network" oneof:"debug info warn error" reload:"true"`
-	// The network library, of which at most warnings and errors are logged.
+	// The network library. It never logs more than warnings and errors.
 	Libp2p string `yaml:"libp2p" oneof:"debug info warn error" reload:"true"`
 	API    string `yaml:"api" oneof:"debug info warn error" reload:"true"`
 	// Mirrors and triggers.
@@ -216,7 +216,7 @@ type LevelsConfig struct {
 
 // MetricsConfig switches groups of metrics.
 type MetricsConfig struct {
-	// Also serve the metrics of the network library: some 400 more series.
+	// Also serve the metrics of the network library: about 400 more series.
 	Libp2p bool `yaml:"libp2p" default:"true"`
 }
 
@@ -237,55 +237,55 @@ type Setting struct {
 type MirrorConfig struct {
 	// for logs and status; default: the prefix
 	Name string `yaml:"name" example:"certs"`
-	// what to mirror
+	// the part of the store to mirror
 	Prefix string `yaml:"prefix" required:"true" example:"/certs"`
-	// where to
+	// the directory for the files
 	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
-	// mode of files whose value has none; default 0644
-	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of files whose value has none, such as 0644"`
+	// permissions of files whose value has no stored mode; default 0644
+	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"permission <MODE> of files whose value has no stored mode, such as 0644"`
 	// push and both: also store the modes of files
 	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
-	// both: keep a copy of an edit that loses, as another file
+	// both: save an edit that loses a conflict as a separate file
 	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of an edit that loses a conflict"`
 	// default: the user and group that the agent runs as
 	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
 	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
-	// only these; a pattern without a slash matches a name anywhere
+	// mirror only these files; a pattern without a slash matches in any directory
 	Include []string `yaml:"include" is:"pattern" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
-	// not these, and nothing below them; wins over include
+	// ignore these files and directories; overrides include
 	Exclude []string `yaml:"exclude" is:"pattern" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
-	// local changes: restore (undo), keep (until the store changes) or report;
-	// with push: changes by others in the store, default report
+	// local edits: restore (revert them), keep (until the value changes) or report;
+	// with push, it applies to other writers' changes in the store, and the default is report
 	Drift string `yaml:"drift" modes:"pull push" tolerated:"flags" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
-	// pull: all files change at one instant, seen through links (docs/mirrors.md);
+	// pull: replace all files atomically, through symbolic links (docs/mirror-files.md);
 	// default: files, which are renamed one after the other
-	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
-	// more removals at once (and more than 20) wait for `syncagent mirror confirm`
+	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces atomically: files (one by one) or directory"`
+	// removing a larger share of the files at once (and more than 20) needs `syncagent mirror confirm`
 	MaxDelete Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
-	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
-	// run after it is live; default: nothing. A plain string is run by the shell
+	// put the files in place for the check, and roll them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and roll them back if it fails"`
+	// run after a change is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
-	// if on_change fails, bring back the files before the change
+	// restore the old files if on_change fails
 	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
-	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
-	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
-	// commands wait for a pause in the changes (not with rollback); files never wait
+	// health check, run every second after on_change; it must keep passing for hold, or the change is rolled back
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"health check: a shell <COMMAND> that must keep passing for --hold, or the change is rolled back"`
+	// time limit for check, on_change and each run of probe
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"time limit <D> for --check, --on-change and each run of --probe"`
+	// delay commands until the changes pause (not with rollback); files are not delayed
 	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
-	// then for a random time up to this, so that hosts do not restart an application all at once
+	// maximum random delay (jitter) of commands, so that hosts do not all restart an application together
 	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
-	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
-	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
-	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
-	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	// canary deploy: a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
+	// how long a wave must run without errors before the next one starts, and how long the probe must pass
+	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
+	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
@@ -300,23 +300,23 @@ type DebounceConfig struct {
 
 // TriggerConfig is a command that runs after mirrored files changed.
 type TriggerConfig struct {
-	// remembered over restarts; default: the path
+	// identifies the trigger across restarts; default: the path
 	Name string `yaml:"name" example:"nginx"`
 	// runs when this path or one below it changed on disk
 	Path string `yaml:"path" required:"true" example:"/certs/web"`
 	// the program and its arguments; a plain string is run by the shell
 	Command []string `yaml:"command" required:"true" is:"command" example:"[systemctl, reload-or-restart, nginx]"`
-	// then it and its children are killed
+	// time limit, after which the command and its children are killed
 	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s"`
 	// wait until nothing has changed for min, at most for max; default: the mirror's
 	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}"`
-	// then wait for a random time up to this; default: the mirror's
+	// maximum random delay after that; default: the mirror's
 	Splay Duration `yaml:"splay" is:"splay" example:"30s"`
 	// added to the agent's environment
 	Env []string `yaml:"env" example:"['MODE=fast']"`
 	// default: the user that the agent runs as
 	User string `yaml:"user" is:"user" example:"nginx"`
-	// after a failure, at growing intervals; or a number
+	// how often to retry a failed command, with backoff: a number or forever
 	Retries Retries `yaml:"retries" example:"forever"`
 	// true: changed paths end in NUL bytes
 	Null bool `yaml:"null" example:"false"`
@@ -333,49 +333,49 @@ type Retries int
 type TemplateConfig struct {
 	// for logs and status; default: the destination
 	Name string `yaml:"name" example:"haproxy"`
-	// the template: a file of this host
+	// the template file on this host
 	Source string `yaml:"source" required:"true" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
-	// or a value of the store, which sees neither files nor variables of this host
+	// source is a path in the store; such a template cannot read local files or the environment
 	FromStore   bool   `yaml:"from_store" example:"true" flag:"TEMPLATE is the path of a value"`
 	Destination string `yaml:"destination" required:"true" path:"true" example:"/etc/haproxy/haproxy.cfg"`
 	// keys are looked up below it; default: all of the store
 	Prefix string `yaml:"prefix" example:"/config" flag:"look up keys below this <PATH>"`
-	// in place of those of consul-template
+	// the set of template functions: consul-template (default) or confd
 	Functions string `yaml:"functions" oneof:"consul-template confd" example:"confd" flag:"<SET> of functions that the template uses: consul-template or confd"`
 	// default: {{
 	LeftDelim  string `yaml:"left_delimiter" example:"'<<'" flag:"<TEXT> that begins an action of the template"`
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" flag:"<TEXT> that ends an action"`
-	// default: that of an existing file, else 0644; stricter if a value or the template is
+	// default: unchanged, or 0644 for a new file; stricter if a value or the template has a stricter mode
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; stricter if a value or the template is)"`
-	// renewed values leave lists at their expiry even if this host hears nobody
-	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop renewed values from lists at their expiry, even if this host is cut off"`
-	// this and the following as for mirrors
+	// drop expired values from lists on time, even during a network partition
+	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop expired values from lists on time, even during a network partition"`
+	// this setting and the following ones work as for mirrors
 	Owner string `yaml:"owner" is:"user" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
 	Group string `yaml:"group" is:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
 	// check: haproxy -c -f $SYNCAGENT_STAGED/haproxy.cfg
 	// on_change: [systemctl, reload-or-restart, haproxy]
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
-	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
-	// run after it is live; default: nothing. A plain string is run by the shell
+	// put the files in place for the check, and roll them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and roll them back if it fails"`
+	// run after a change is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
-	// if on_change fails, bring back the files before the change
+	// restore the old files if on_change fails
 	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
-	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
-	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
-	// commands wait for a pause in the changes (not with rollback); files never wait
+	// health check, run every second after on_change; it must keep passing for hold, or the change is rolled back
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"health check: a shell <COMMAND> that must keep passing for --hold, or the change is rolled back"`
+	// time limit for check, on_change and each run of probe
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"time limit <D> for --check, --on-change and each run of --probe"`
+	// delay commands until the changes pause (not with rollback); files are not delayed
 	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
-	// then for a random time up to this, so that hosts do not restart an application all at once
+	// maximum random delay (jitter) of commands, so that hosts do not all restart an application together
 	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
-	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
-	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
-	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
-	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	// canary deploy: a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
+	// how long a wave must run without errors before the next one starts, and how long the probe must pass
+	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
+	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
 	Paused      bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 

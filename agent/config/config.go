@@ -37,8 +37,8 @@ type Config struct {
 	// admin.key and policy.txt lie beside it.
 	File string `yaml:"-"`
 
-	// What this host calls itself in its log, and while it waits to be admitted. Empty: the host name. Later the other hosts use the
-	// name that the policy gives to its identity.
+	// The name of this host in its log, and while it waits to be admitted. Empty: the host name. Once it is admitted, other hosts use
+	// its name in the policy.
 	Name string `yaml:"name"`
 
 	// Directory of the store and of the mirrors' state. Only one agent may use it.
@@ -52,25 +52,25 @@ type Config struct {
 	// Trust exactly the keys in `admins`, even if they have handed the network over to others.
 	AdminsFixed bool `yaml:"admins_fixed" newer:"true"`
 
-	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. A name stands for one of its
-	// addresses, and many hosts resolve their own name to loopback, so prefer 0.0.0.0:7424 or an IP address.
+	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. Open this port in the firewall.
+	// Prefer 0.0.0.0:7424 or an IP address: a host name binds only one of its addresses, which is often loopback.
 	Listen []string `yaml:"listen" default:"/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"`
 
-	// Addresses at which others reach this agent. Only needed behind NAT and in containers.
+	// Addresses to advertise to other agents. Only needed behind NAT and in containers.
 	Announce []string `yaml:"announce"`
 
-	// Agents to dial first: host:port, or multiaddresses with or without /p2p/ID. The agent learns of the others from them, and
-	// remembers them. Two or three are enough.
+	// Seed hosts to connect to first: host:port, or multiaddresses with or without /p2p/ID. The agent discovers the other hosts through
+	// them, and remembers their addresses. Two or three are enough.
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
 
 	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/fleet.md.
 	NetworkToken string `yaml:"network_token" newer:"true" env:"no"`
 
 	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.
-	// With an invitation, the host makes its identity at the first start.
+	// With an invitation, the host generates its identity key at the first start.
 	Invitation string `yaml:"invitation" newer:"true" env:"no"`
 
-	// The same in a file of its own.
+	// A file that contains the invitation, as an alternative to the setting above.
 	InvitationPath string `yaml:"invitation_file" newer:"true" path:"true"`
 
 	// The signed policy that a new host starts with, in place of the file policy.txt. `syncagent acl apply` changes the policy.
@@ -78,13 +78,13 @@ type Config struct {
 
 	API APIConfig `yaml:"api"`
 
-	// What local users may do through the socket, within what this agent may do. Without entries, anyone who can open the socket has
-	// the rights of this agent. With entries, only root and the agent's own user keep them. Others have the rights of all entries for
-	// the user and its groups; without an entry they are refused. Entries look like this:
+	// Permissions of local users on the socket; they never exceed the agent's own. If the list is empty, anyone who can open the socket
+	// has the agent's permissions. Otherwise only root and the agent's user do. Other users get the permissions of all entries that
+	// match them or their groups, and are refused if none matches. Entries look like this:
 	//   - {user: deploy, rules: ["/certs rw", "/public read"]}     # read, write or rw, for the path and all below it
 	//   - {group: ops, rules: ["/ rw", control]}                   # control: reload, pause, policy, names in status
 	//   - {user: grafana, as: grafana}                             # what the policy allows to the identity grafana
-	// An entry for a name in a client certificate (cn:NAME, spiffe://...) adds to its rights over TLS, and does not count for the socket:
+	// An entry for a name in a client certificate (cn:NAME, spiffe://...) adds to its permissions over TLS, and does not affect the socket:
 	//   - {user: "cn:acme", rules: ["/certs rw"]}                  # this agent signs its writes; it never gets control
 	LocalRules []LocalRuleConfig `yaml:"local_rules" reload:"true"`
 
@@ -118,13 +118,13 @@ type Config struct {
 
 // APIConfig says where the API is served.
 type APIConfig struct {
-	// The local API. Without local_rules for users or groups, anyone who can open this socket has the rights of this agent.
+	// The local API. Without local_rules for users or groups, anyone who can open this socket has the agent's permissions.
 	Socket     string   `yaml:"socket" default:"/run/syncagent/agent.sock" path:"true"`
 	SocketMode FileMode `yaml:"socket_mode" default:"0660"`
 	// Group of the socket; empty: the group that the agent runs as.
 	SocketGroup string `yaml:"socket_group"`
-	// For everyone who reaches this port: status page (/), health (/healthz, /readyz), metrics (/metrics), and the answers to
-	// challenges of certificate authorities that are stored below /acme. No other paths or values. Empty: do not listen.
+	// The HTTP port, which needs no authentication: status page (/), health checks (/healthz, /readyz), Prometheus metrics (/metrics),
+	// and the responses to ACME challenges that are stored below /acme. It serves no other paths or values. Empty: do not listen.
 	HTTP string `yaml:"http" default:"127.0.0.1:7425"`
 	// The API for other hosts, over TLS 1.3. Clients need a certificate, which `syncagent cert` makes:
 	//   - of an identity key: the client can do what both that identity and this agent may do
@@ -132,7 +132,7 @@ type APIConfig struct {
 	//     local_rules adds
 	// The files are in PEM form, and are read again when they change.
 	TLS TLSConfig `yaml:"tls"`
-	// A file with one word, the password for names of paths on the status page at api.http (Authorization: Bearer WORD).
+	// A file with one word: the password that makes the status page at api.http show path names (Authorization: Bearer WORD).
 	TokenFile string `yaml:"token_file" reload:"true" path:"true"`
 }
 
@@ -159,22 +159,22 @@ type StoreConfig struct {
 	// With less free space than this on the disk of data_dir, the agent refuses puts, and fetches no large values. Below half of it,
 	// it takes no data from other hosts. Reads, local deletes and mirrors continue.
 	MinFree Size `yaml:"min_free" default:"256MiB"`
-	// How long replaced and deleted values can be brought back, at least 7d. If a value changes more often than every half minute,
-	// the last one of each half minute is kept. Each takes disk space like a current value, on every host that may read it.
+	// Retention of replaced and deleted values, at least 7d. If a value changes more often than every 30 seconds, the last version of
+	// each 30 seconds is kept. Each version takes disk space like a current value, on every host that may read it.
 	History Duration `yaml:"history" default:"7d"`
-	// How long deletes made through this agent are remembered, at least 30d. A host that was away for longer can bring deleted
-	// values back. Until then each delete costs some 300 bytes on every host.
+	// How long deletes made through this agent are remembered (as tombstones), at least 30d. A host that was offline for longer can
+	// bring deleted values back. Each tombstone takes about 300 bytes on every host.
 	Deletes Duration `yaml:"deletes" default:"90d" newer:"true"`
 }
 
 // LimitsConfig bounds what callers of the API can take, and peers.
 type LimitsConfig struct {
-	// API requests served at the same time. More are refused with the code busy.
+	// Maximum number of concurrent API requests. More are refused with the code busy.
 	Requests int `yaml:"requests" default:"1024" reload:"true"`
-	// Watches open at the same time. A busy one takes some 100 KiB of memory.
+	// Maximum number of open watches. A busy one takes about 100 KiB of memory.
 	Watches int `yaml:"watches" default:"10000" reload:"true"`
-	// Bytes a second that the agent receives from and sends to one peer. Bursts may be 64 times as large. A peer that wants more is
-	// served more slowly; nothing is refused or lost.
+	// Bandwidth limit for each peer, in bytes per second received and sent. Bursts may be 64 times as large. Traffic above the limit is
+	// throttled; nothing is refused or lost.
 	PeerBytes Size `yaml:"peer_bytes" default:"32MiB" reload:"true"`
 	// How many new agents one peer may introduce in an hour. An agent counts as new after its first start and after a loss of
 	// data_dir. Data of further agents arrives later. An invited host counts as 1/64 of an agent. Raise this if you recreate hosts all
@@ -188,11 +188,11 @@ type LimitsConfig struct {
 type LogConfig struct {
 	// debug (with a line per API request), info, warn or error.
 	Level string `yaml:"level" default:"info" oneof:"debug info warn error" reload:"true"`
-	// Levels of single parts; empty: as above. The field "part" of a log line names its part.
+	// Log levels of individual components; empty: the level above. The field "part" of a log line names its component.
 	Levels LevelsConfig `yaml:"levels"`
 	// auto (text on a terminal, JSON otherwise), text or json.
 	Format string `yaml:"format" default:"auto" oneof:"auto text json"`
-	// Log a line at level info for each API request: caller, method, duration and result. Paths and values are never logged.
+	// Access log: a line at level info for each API request: caller, method, duration and result. Paths and values are never logged.
 	Requests bool `yaml:"requests" reload:"true"`
 }
 
@@ -202,7 +202,7 @@ type LevelsConfig struct {
 	Store string `yaml:"store" oneof:"debug info warn error" reload:"true"`
 	// Peers, synchronisation, gossip.
 	Network string `yaml:"network" oneof:"debug info warn error" reload:"true"`
-	// The network library, of which at most warnings and errors are logged.
+	// The network library. It never logs more than warnings and errors.
 	Libp2p string `yaml:"libp2p" oneof:"debug info warn error" reload:"true"`
 	API    string `yaml:"api" oneof:"debug info warn error" reload:"true"`
 	// Mirrors and triggers.
@@ -220,7 +220,7 @@ func (c LevelsConfig) Each(visit func(part, level string)) {
 
 // MetricsConfig switches groups of metrics.
 type MetricsConfig struct {
-	// Also serve the metrics of the network library: some 400 more series.
+	// Also serve the metrics of the network library: about 400 more series.
 	Libp2p bool `yaml:"libp2p" default:"true"`
 }
 

@@ -24,32 +24,32 @@ import (
 type MirrorConfig struct {
 	// for logs and status; default: the prefix
 	Name string `yaml:"name" example:"certs"`
-	// what to mirror
+	// the part of the store to mirror
 	Prefix string `yaml:"prefix" required:"true" example:"/certs"`
-	// where to
+	// the directory for the files
 	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
-	// mode of files whose value has none; default 0644
-	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of files whose value has none, such as 0644"`
+	// permissions of files whose value has no stored mode; default 0644
+	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"permission <MODE> of files whose value has no stored mode, such as 0644"`
 	// push and both: also store the modes of files
 	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
-	// both: keep a copy of an edit that loses, as another file
+	// both: save an edit that loses a conflict as a separate file
 	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of an edit that loses a conflict"`
 	// default: the user and group that the agent runs as
 	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
 	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
-	// only these; a pattern without a slash matches a name anywhere
+	// mirror only these files; a pattern without a slash matches in any directory
 	Include []string `yaml:"include" is:"pattern" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
-	// not these, and nothing below them; wins over include
+	// ignore these files and directories; overrides include
 	Exclude []string `yaml:"exclude" is:"pattern" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
-	// local changes: restore (undo), keep (until the store changes) or report;
-	// with push: changes by others in the store, default report
+	// local edits: restore (revert them), keep (until the value changes) or report;
+	// with push, it applies to other writers' changes in the store, and the default is report
 	Drift string `yaml:"drift" modes:"pull push" tolerated:"flags" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
-	// pull: all files change at one instant, seen through links (docs/mirrors.md);
+	// pull: replace all files atomically, through symbolic links (docs/mirror-files.md);
 	// default: files, which are renamed one after the other
-	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
-	// more removals at once (and more than 20) wait for `syncagent mirror confirm`
+	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces atomically: files (one by one) or directory"`
+	// removing a larger share of the files at once (and more than 20) needs `syncagent mirror confirm`
 	MaxDelete    Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
 	ChangeConfig `yaml:",inline"`
 	// JSON files {"path", "command"}: what to run after a change
@@ -62,26 +62,26 @@ type MirrorConfig struct {
 type ChangeConfig struct {
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
-	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
-	// run after it is live; default: nothing. A plain string is run by the shell
+	// put the files in place for the check, and roll them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and roll them back if it fails"`
+	// run after a change is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
-	// if on_change fails, bring back the files before the change
+	// restore the old files if on_change fails
 	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
-	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
-	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
-	// commands wait for a pause in the changes (not with rollback); files never wait
+	// health check, run every second after on_change; it must keep passing for hold, or the change is rolled back
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"health check: a shell <COMMAND> that must keep passing for --hold, or the change is rolled back"`
+	// time limit for check, on_change and each run of probe
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"time limit <D> for --check, --on-change and each run of --probe"`
+	// delay commands until the changes pause (not with rollback); files are not delayed
 	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
-	// then for a random time up to this, so that hosts do not restart an application all at once
+	// maximum random delay (jitter) of commands, so that hosts do not all restart an application together
 	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
-	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
-	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
-	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
-	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	// canary deploy: a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
+	// how long a wave must run without errors before the next one starts, and how long the probe must pass
+	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
+	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
 }
 
 // DebounceConfig delays commands: they start when nothing changed for Min, but at the latest Max after the first change.
@@ -92,23 +92,23 @@ type DebounceConfig struct {
 
 // TriggerConfig is a command that runs after mirrored files changed.
 type TriggerConfig struct {
-	// remembered over restarts; default: the path
+	// identifies the trigger across restarts; default: the path
 	Name string `yaml:"name" example:"nginx"`
 	// runs when this path or one below it changed on disk
 	Path string `yaml:"path" required:"true" example:"/certs/web"`
 	// the program and its arguments; a plain string is run by the shell
 	Command []string `yaml:"command" required:"true" is:"command" example:"[systemctl, reload-or-restart, nginx]"`
-	// then it and its children are killed
+	// time limit, after which the command and its children are killed
 	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s"`
 	// wait until nothing has changed for min, at most for max; default: the mirror's
 	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}"`
-	// then wait for a random time up to this; default: the mirror's
+	// maximum random delay after that; default: the mirror's
 	Splay Duration `yaml:"splay" is:"splay" example:"30s"`
 	// added to the agent's environment
 	Env []string `yaml:"env" example:"['MODE=fast']"`
 	// default: the user that the agent runs as
 	User string `yaml:"user" is:"user" example:"nginx"`
-	// after a failure, at growing intervals; or a number
+	// how often to retry a failed command, with backoff: a number or forever
 	Retries Retries `yaml:"retries" example:"forever"`
 	// true: changed paths end in NUL bytes
 	Null bool `yaml:"null" example:"false"`

@@ -17,23 +17,23 @@ import (
 type TemplateConfig struct {
 	// for logs and status; default: the destination
 	Name string `yaml:"name" example:"haproxy"`
-	// the template: a file of this host
+	// the template file on this host
 	Source string `yaml:"source" required:"true" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
-	// or a value of the store, which sees neither files nor variables of this host
+	// source is a path in the store; such a template cannot read local files or the environment
 	FromStore   bool   `yaml:"from_store" example:"true" flag:"TEMPLATE is the path of a value"`
 	Destination string `yaml:"destination" required:"true" path:"true" example:"/etc/haproxy/haproxy.cfg"`
 	// keys are looked up below it; default: all of the store
 	Prefix string `yaml:"prefix" example:"/config" flag:"look up keys below this <PATH>"`
-	// in place of those of consul-template
+	// the set of template functions: consul-template (default) or confd
 	Functions string `yaml:"functions" oneof:"consul-template confd" example:"confd" flag:"<SET> of functions that the template uses: consul-template or confd"`
 	// default: {{
 	LeftDelim  string `yaml:"left_delimiter" example:"'<<'" flag:"<TEXT> that begins an action of the template"`
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" flag:"<TEXT> that ends an action"`
-	// default: that of an existing file, else 0644; stricter if a value or the template is
+	// default: unchanged, or 0644 for a new file; stricter if a value or the template has a stricter mode
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; stricter if a value or the template is)"`
-	// renewed values leave lists at their expiry even if this host hears nobody
-	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop renewed values from lists at their expiry, even if this host is cut off"`
-	// this and the following as for mirrors
+	// drop expired values from lists on time, even during a network partition
+	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop expired values from lists on time, even during a network partition"`
+	// this setting and the following ones work as for mirrors
 	Owner string `yaml:"owner" is:"user" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
 	Group string `yaml:"group" is:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
 	// check: haproxy -c -f $SYNCAGENT_STAGED/haproxy.cfg
