@@ -22,14 +22,15 @@ func Confirm(env *cli.Env) *cobra.Command {
 	var o confirmOptions
 	cmd := &cobra.Command{
 		Use:   "confirm NAME",
-		Short: "Let a mirror make the changes that it is holding",
-		Long: `Let a mirror on this host make the changes that it holds. NAME is its name in the configuration,
-else its prefix. For a mirror service it is the name given to --service, or the directory.
+		Short: "Approve held removals, or force a stopped change",
+		Long: `Apply the changes that a mirror on this host is holding back. NAME is the mirror's name in the
+configuration, or its prefix if it has no name. For a mirror service, use the name given to
+--service, or the directory.
 
 A mirror holds removals, and reports that in status, if
 
   - all or more than max_delete of its files would be removed at once
-  - all files of a directory that it publishes are missing, or a mount below it came or went
+  - all files of a directory that it publishes are missing, or a mount below it has changed
   - the policy no longer lets this host read the files
   - paths were deleted, and data_dir was lost since
 
@@ -39,29 +40,27 @@ before it holds the rest. Large removals within ten seconds of each other count 
 Confirm also forces a change that a command has refused, that another host has stopped, or that
 waits for its turn in the waves. It skips the check, and the change is not rolled back.
 
-A change also waits while the disk has no room for one of the mirror's large files. Confirm lets
-it go on without that file, on this host only. Check and waves still apply.
+In three more cases, confirm acts on this host only:
 
-A local edit stays if the check fails with the stored version and passes with the edit.
-An emptied directory stays empty by the same rule. Confirm brings the stored files back, on
-this host only.
+  - A change waits because there is no disk space for one of its large files. Confirm applies it
+    without that file. The check and the waves still apply.
+  - A local edit stays, or an emptied directory stays empty, because the check passes that way and
+    fails with the stored files. Confirm restores the stored files.
+  - A template keeps expired values in its lists during a network partition. Confirm drops them.
 
-A template keeps renewed values in its lists after their expiry while this host is cut off.
-Confirm drops them, on this host only.
+With --all-hosts, all other hosts confirm the same removals and force the same change, even if this
+host is still testing it. Offline hosts do so when they return. This host needs write permission
+for the paths. Paths that are deleted again later need another confirmation.
 
-With --all-hosts, the mirrors on all other hosts do the same; hosts that are off do it later.
-This host needs the right to write the paths. Paths that are deleted again later need another
-confirmation. This also forces a change that is still on trial on this host.
+The command prints everything that it has confirmed. If several things are waiting, and one is a
+change that is refused, stopped or on trial, it lists them and asks first. In a script, pass -y.
 
-Confirm prints all that it has granted. If it would force a change that is refused, stopped or on
-trial together with something else, it first lists all of that and asks; in a script, pass -y.
-
-If you have ended a "syncagent mirror" or "syncagent render --follow" on this host for good,
+If you have permanently stopped a "syncagent mirror" or "syncagent render --follow" on this host,
 confirm clears its alarm, and nothing waits for it any longer.`,
 		RunE: cli.RunWith(env, runConfirm, &o),
 	}
 	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removals and force the change on all hosts")
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "force a change together with something else without asking")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before forcing a change along with other held items")
 	return cmd
 }
 

@@ -36,9 +36,9 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 			settingFlag(cmd, field.Tag, of.FieldByIndex(field.Index).Addr().Interface())
 		}
 	}
-	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal (default: $XDG_STATE_HOME/syncagent)")
-	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror will not come back, so that --wait does not miss it")
-	cmd.Flags().StringVar(&f.service, "service", "", "keep doing this as root, in a systemd unit for `NAME` (see syncagent services)")
+	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal, which records the written files (default: $XDG_STATE_HOME/syncagent)")
+	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror is ending permanently, so that --wait no longer expects it")
+	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
 }
 
 // settingFlag adds the flag of a setting. What it points to is the default.

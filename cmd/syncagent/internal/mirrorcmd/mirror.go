@@ -69,26 +69,37 @@ func Mirror(env *cli.Env) *cobra.Command {
 		Short: "Keep a directory equal to a prefix",
 		Long: `Keep the files in DIR equal to the values at and below PREFIX. With PREFIX /certs,
 /certs/web/tls.key becomes DIR/web/tls.key. Each file always has the complete content of one
-version. The mirror removes only files that it wrote, and reverts local changes to them,
-unless --drift says keep or report. If PREFIX is one path, DIR is its file, such as
-/etc/ssl/tls.key, or the directory for it. In mode pull without --swap directory, that file shares
-its directory with other mirrors. {self} in PREFIX and DIR stands for the name of this host in the
-policy.
+version. The mirror removes only files that it wrote. By default it reverts local edits to them;
+see --drift. {self} in PREFIX and DIR stands for the name of this host in the policy.
+
+To mirror a single value, give its path as PREFIX. DIR is then the file, such as /etc/ssl/tls.key,
+or the directory for it. In mode pull without --swap directory, other mirrors can use the same
+directory.
 
 With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
-and deletes the paths of removed files. With --mode both, changes go both ways; of two
-conflicting changes the later write wins, and status leads to the other. At the first run,
-the store wins over the files that are there, which are kept aside for 30 days.
+and deletes the paths of removed files. --mode both is a two-way sync. In a conflict the later
+write wins, and "syncagent status" shows where to find the losing version. At the first run, the
+store wins over existing files, which are backed up for 30 days.
 
-A file that is there keeps its owner, group and mode, unless its value or a flag sets them.
+An existing file keeps its owner, group and mode, unless its value or a flag sets them.
 
 The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
-8 if some paths cannot be written as files, and 9 if values have not arrived on this host yet. It
-is 6 if more than half of the files (and more than 20) would be removed, or if files disappeared
-from the store without a known deletion. --dry-run prints what --once would do: write, remove,
-replace (a file of another tool, which is kept aside), hold (a removal that needs confirmation),
-keep (a local change), skip (a path that cannot be a file), or put and delete (in the store). It
-also names each change of a mode or owner and, on standard error, the files that stay unmanaged.
+
+  6   if more than half of the files (and more than 20) would be removed, or if files
+      disappeared from the store without a known deletion
+  8   if some paths cannot be written as files
+  9   if values have not arrived on this host yet
+
+--dry-run prints what --once would do:
+
+  write, remove   update a file
+  replace         overwrite a file of another tool, and keep a backup
+  hold            wait for confirmation before removing a file
+  keep            leave a local edit in place
+  skip            ignore a path that cannot be a file
+  put, delete     update the store
+
+It also lists changes of mode or owner and, on standard error, the files that stay unmanaged.
 
 --include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
 "web/**" (from the top). Other files are left alone.
@@ -97,17 +108,18 @@ also names each change of a mode or owner and, on standard error, the files that
 in DIR, as "nginx -t" needs. $SYNCAGENT_STAGED is a directory with all files after the change. A
 check that uses both $SYNCAGENT_STAGED and $SYNCAGENT_DIR can compare them: it sees the old files
 in DIR. If the command fails, the old files stay, and the change is tried again later.
-With --check-in-place, the files are put in place for the check, and taken back if it fails.
+With --check-in-place, the files are put in place for the check, and rolled back if it fails.
 Use that with sudo, in containers, and if a daemon does the work, as with "docker exec".
---on-change runs a shell command after a change. With --rollback, the old files are restored
-if it fails. --probe then runs every second. Unless it succeeds for all of --hold, the old files
-are restored, too. A newer change waits at most 15s for a probe; then both are tried together.
-The first fill of an empty directory is probed only with --once. These commands read the changed
-paths from standard input.
 
-With --swap directory, all files change at once: the names in DIR are symbolic links through
-DIR/.syncagent-data to a directory with one state of PREFIX. Other states can lie in hidden
-subdirectories of DIR, so do not use it for a program that reads all subdirectories.
+--on-change runs a shell command after a change. With --rollback, the old files are restored
+if it fails. --probe is a health check that then runs every second. It must keep passing for
+--hold, or the old files are restored. A newer change waits at most 15s for a running probe; then
+both changes are tested together. The first files in an empty directory are probed only with
+--once. These commands get the changed paths on standard input.
+
+With --swap directory, all files change atomically: the names in DIR are symbolic links through
+DIR/.syncagent-data to a snapshot of PREFIX. Hidden subdirectories of DIR can contain other
+snapshots, so do not use it for a program that reads all subdirectories.
 
 --triggers-dir names a directory of JSON files, named NAME or NAME.json, such as
 
@@ -115,10 +127,10 @@ subdirectories of DIR, so do not use it for a program that reads all subdirector
 
 The command runs after files at or below path have changed. "timeout" and "null" are optional.
 
-With --service NAME, a mirror service does this from now on, as root, in a systemd unit. In its
-settings file, each flag is a variable SYNCAGENT_MIRROR_FLAG. Only there does a list have commas or
-spaces, or the form of JSON; on the command line, repeat the flag. The agent itself can keep mirrors
-that need no privileges: see mirrors in its configuration.`,
+--service NAME installs the mirror as a systemd service that runs as root. In its settings file,
+each flag is a variable SYNCAGENT_MIRROR_FLAG, and a list is a JSON array or is separated by
+commas or spaces. On the command line, repeat the flag instead. A mirror that needs no privileges
+can also run in the agent: see the setting mirrors in its configuration.`,
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()

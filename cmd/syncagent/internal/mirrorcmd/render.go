@@ -49,22 +49,22 @@ of confd with --functions confd. TEMPLATE is a file, or with --from-store the pa
 such a template sees no files and no environment variables. {self} in TEMPLATE, FILE and --prefix
 stands for the name of this host in the policy.
 
-All values are read from one state of the store. If a value that the template needs is missing,
+All values are read from one snapshot of the store. If a value that the template needs is missing,
 nothing is written, and the exit code is 3. --dry-run prints what would change in FILE, as a
 diff.
 
-FILE is replaced as a whole, and keeps its mode and owner. --check runs a shell command before
+FILE is replaced atomically, and keeps its mode and owner. --check runs a shell command before
 the change goes live; it sees the new file as FILE. If it fails, the old file stays. --on-change
 runs a shell command after a change. With --rollback, the old file is restored if it fails.
 
-With --follow, the command renders again whenever a value changes, until it is interrupted. With
---service NAME, a template service does this from now on, as root. Templates that need no
-privileges can also be rendered by the agent: see the setting templates in its configuration.
-Without --follow, a FILE that a running mirror or template keeps is refused. A symbolic link is
-followed only if root or the agent's user owns it.
+With --follow, the command renders again whenever a value changes, until it is interrupted.
+--service NAME installs that as a systemd service that runs as root. A template that needs no
+privileges can also run in the agent: see the setting templates in its configuration.
+Without --follow, the command refuses to write a FILE that a running mirror or template manages.
+It follows a symbolic link only if root or the agent's user owns the link.
 
---from-config reads a directory at any depth, except hidden directories. wait, default_delimiters
-and the prefix of confd.toml apply to all templates.`,
+--from-config searches a directory recursively, and skips hidden directories. The settings wait
+and default_delimiters, and the prefix in confd.toml, apply to all templates.`,
 		Args: func(cmd *cobra.Command, words []string) error {
 			if f.fromConfig != "" {
 				return cli.Args(0)(cmd, words)
@@ -77,7 +77,7 @@ and the prefix of confd.toml apply to all templates.`,
 	fl.BoolVarP(&f.dryRun, "dry-run", "n", false, "print what would change in FILE, but change nothing")
 	fl.BoolVar(&f.follow, "follow", false, "render FILE again whenever a value changes, until interrupted")
 	cmd.MarkFlagsMutuallyExclusive("follow", "dry-run")
-	fl.StringVar(&f.fromConfig, "from-config", "", "convert `FILE`, a configuration of consul-template or confd, or a directory of them, and print the setting templates")
+	fl.StringVar(&f.fromConfig, "from-config", "", "convert `FILE`, a configuration of consul-template or confd, or a directory of them, to the templates section of syncagent.yaml")
 	f.add(cmd, &f.template)
 	return cmd
 }

@@ -16,13 +16,13 @@ func Services(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:        "services",
 		SuggestFor: []string{"service", "units"},
-		Short:      "List the services that keep files, or set them for groups",
+		Short:      "List mirror and template services, or set them for groups",
 		Long: `List the mirror services and template services of this host. "syncagent mirror" and
 "syncagent render" create them with --service NAME. Each is a systemd unit such as
 syncagent-mirror@NAME, and runs as root. Its log is in "journalctl -u UNIT"; its settings are in
 /etc/syncagent/mirror-NAME.env or render-NAME.env.
 
-"syncagent services apply" makes them on all hosts of a group.`,
+"syncagent services apply" creates them on all hosts of a group.`,
 		RunE: cli.Run(env, runServices),
 	}
 }

@@ -19,11 +19,12 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
-		Short:   "End a service, and keep its files",
+		Short:   "Remove a service, and keep its files",
 		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
 Old generations of --swap directory are removed, because they may hold deleted secrets.
 A directory that the mirror made and never filled is removed, too.
-Another mirror can then use its directory. The same service, made again, knows its files.
+Another mirror can then use the directory. If you create the same service again, it still knows
+which files it wrote.
 
 NAME is the name given to --service, or the unit.`,
 		RunE: cli.Run(env, runServicesRemove),

@@ -16,9 +16,9 @@ func Continue(env *cli.Env) *cobra.Command {
 	var o continueOptions
 	cmd := &cobra.Command{
 		Use:   "continue PREFIX",
-		Short: "Take the next steps of a rollout that was interrupted",
-		Long: `Take the next steps of a rollout whose command was interrupted, on this or another host. The
-steps, --hold and --step-timeout are those of its start. Give --probe again if you used it there.`,
+		Short: "Resume an interrupted rollout",
+		Long: `Resume a rollout whose command was interrupted, on this or another host. It keeps its original
+steps, --hold and --step-timeout. --probe is not remembered, so pass it again.`,
 		RunE: cli.RunWith(env, runContinue, &o),
 	}
 	addProbe(cmd, &o.probe)

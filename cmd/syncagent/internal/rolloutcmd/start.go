@@ -28,7 +28,7 @@ func Start(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start PREFIX --from DIR",
 		Short: "Change files on a few hosts first, then on all",
-		Long: `Change the files of many hosts in steps: first on a few hosts, then on more, then on all.
+		Long: `Deploy a change in steps: first on a few canary hosts, then on more, then on all.
 
 DIR contains the new files. Only those that differ from the current values are rolled out: at
 most 500, of up to 256 KiB. If PREFIX is one path, DIR is its file.
@@ -37,17 +37,17 @@ A step is a number of hosts, a percentage such as 10%, a name or pattern such as
 "web-eu*", or all. The last step is always all. After each step, the mirrors, templates and
 commands (check, on_change) of the hosts that have the change must be free of errors for --hold,
 and --probe must succeed. Then the next step begins. If a host reports an error, the probe keeps
-failing, or a step takes longer than --step-timeout, the change is taken back: all hosts get
-their old files again.
+failing, or a step takes longer than --step-timeout, the change is rolled back ("taken back"):
+all hosts get their old files again.
 
 Until the end, "syncagent get" shows the old values everywhere, and hosts that no step has
-reached keep their files. The values are written with the last step. Hosts that are off, and
+reached keep their files. The values are written with the last step. Offline hosts, and
 mirrors that publish their files (mode push or both), change only then.
 
 The command has to run until the end. If it is interrupted, the rollout stays where it is, and
-"syncagent rollout continue PREFIX" takes the next steps, on any host that may write there.
+"syncagent rollout continue PREFIX" resumes it, on any host that may write PREFIX.
 
-The exit code is 6 if the change was taken back.`,
+The exit code is 6 if the change was rolled back.`,
 		Example: "  syncagent rollout start /conf/nginx --from ./nginx --steps web1,10%,all\n  syncagent rollout start /conf/app.yaml --from app.yaml --probe 'curl -fsS http://web1/health'",
 		RunE:    cli.RunWith(env, runStart, &o),
 	}
@@ -55,7 +55,7 @@ The exit code is 6 if the change was taken back.`,
 	f.StringVar(&o.from, "from", "", "`DIR` (or file) with the new files")
 	f.StringSliceVar(&o.Steps, "steps", rollout.DefaultSteps, "`STEPS` by which hosts get the change")
 	cli.DurationVar(f, &o.Hold, "hold", "wait for `D` after each step; the hosts must stay free of errors")
-	cli.DurationVar(f, &o.Timeout, "step-timeout", "`D` that a step may take")
+	cli.DurationVar(f, &o.Timeout, "step-timeout", "time limit `D` for each step")
 	f.BoolVar(&o.remove, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
 	o.preview.AddFlags(cmd)

@@ -14,8 +14,8 @@ import (
 func Stop(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop PREFIX",
-		Short: "End a rollout and take its change back",
-		Long:  "End a rollout and take its change back: all hosts get their old files again.",
+		Short: "Abort a rollout and roll back its change",
+		Long:  "Abort a rollout and roll back its change: all hosts get their old files again.",
 		RunE:  cli.Run(env, runStop),
 	}
 }

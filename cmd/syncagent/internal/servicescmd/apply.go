@@ -42,11 +42,12 @@ In prefixes, sources and destinations, {self} is the name of each host.
 
 FILE replaces the earlier one as a whole. The command first prints the plan on standard error:
 what is added, changed and removed, with the number of values. Hosts that were set up with
---services then make, change and remove their services, as root. The files of a removed service
-stay, except those with a TTL. A change goes to one host first, then to a tenth, then to all. A
-host on which a changed service does not work restores its files and services, and stops the change.
+--services then create, change and remove their services, as root. The files of a removed service
+stay, except those with a TTL. A change goes to one host first, then to a tenth, then to all. If a
+changed service fails on a host, that host rolls back its files and services, and stops the change.
 
-If the policy does not let a group read the file, or this host publish it, the rules are added.
+Each group needs permission to read the file, and this host to publish it. The command adds any
+missing rules to the policy.
 
 With --wait, the command returns when these hosts run the file. The exit code is 7 if it fails on
 one of them, or after --timeout (5m).`,

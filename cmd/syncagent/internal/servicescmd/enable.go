@@ -39,8 +39,8 @@ func Disable(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "disable",
 		Short: "Stop following the services of this host's groups",
-		Long: `Stop following the services of this host's groups. Those that it has keep running, and count as
-made by hand: "syncagent services remove" ends them.`,
+		Long: `Stop following the services of this host's groups. Existing services keep running, as if you had
+created them by hand. Use "syncagent services remove" to remove them.`,
 		RunE: cli.Run(env, runDisable),
 	}
 }
