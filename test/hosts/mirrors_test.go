@@ -37,25 +37,9 @@ syncagent put /config/app/app.ini one`)
 		example{begins: "web2$ syncagent put /config/lb"},
 		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 	)
-	r.read("docs/mirror-rules.md",
-		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
-		example{
-			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{name: app, prefix: /config/app, dir: /srv/app}]\ntriggers:"},
-			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
-		},
-		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, on_change", on: "web1"},
-		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
-		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: readlink /srv/certs/tls.key | grep syncagent-data"},
-		example{begins: "/srv/certs/tls.crt", except: "it shows what the mirror above made"},
-		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, paused", on: "web1", then: "web1: syncagent status | grep paused"},
-		example{
-			begins: "syncagent mirror confirm site", on: "web1", then: "web1: ! test -e /srv/site/web/50",
-			before: `web1: cd /etc/syncagent; { cat as-written; echo 'mirrors: [{name: site, prefix: /site, dir: /srv/site}]'; } >syncagent.yaml; syncagent reload
-				web1: until syncagent status | grep '/srv/site: ok'; do sleep 0.2; done
-				web2: syncagent rm -r /site -y --wait all
-				web1: until syncagent status | grep held; do sleep 0.2; done`,
-		},
-	)
+	readMirrorFiles(r)
+	readMirrorCommands(r)
+	readMirrorDrift(r)
 	r.read("docs/mirror-services.md",
 		example{begins: "web1$ syncagent mirror"},
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
@@ -70,10 +54,12 @@ syncagent put /config/app/app.ini one`)
 	// nginx -t refuses a bad site, which stays out, and its repair goes through.
 	web := r.host("web2")
 	web.must("! syncagent put /config/nginx/conf.d/app.conf 'server { lissten 81; }' --wait web2 --for triggered")
-	web.soon("syncagent status | grep lissten")
+	readMirrorTroubles(r)
 	web.must(`! grep lissten /etc/nginx/conf.d/app.conf && nginx -t &&
 syncagent put /config/nginx/conf.d/app.conf 'server { listen 81; return 200 better; }' --wait web2 --for triggered`)
 	web.soon("curl -sS web2:81 | grep better") // for a moment, the old workers of nginx may still answer
+	web.must("test -e /etc/nginx/conf.d/gzip.conf")
+	readWaveTroubles(r)
 
 	// A directory has one mirror, but single files share theirs.
 	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/mirror-other.env ] &&
