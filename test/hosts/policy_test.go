@@ -43,13 +43,28 @@ func TestPolicy(t *testing.T) {
 	)
 	r.read("docs/policy-rules.md",
 		example{
-			begins: "web1$ syncagent acl revoke", then: "web2: syncagent get /both/y && ! syncagent get /both/x",
-			before: "web2: " + startsFromFile + "\nweb1: syncagent acl admit web2 --replace -y",
+			begins: "web1$ syncagent acl show",
+			before: `web1: syncagent acl admit "$(syncagent id new ci --out ci.key)" --group ''
+				web1: syncagent acl show | sed '/^serial/a ci /shop rw\nci /site rw' >policy.txt; syncagent acl apply policy.txt
+				web1: for v in old new; do syncagent put /shop/banner $v --key ci.key; syncagent put /site/page $v --key ci.key; done`,
 		},
+		example{begins: "web1$ syncagent acl apply", then: "web1: ! syncagent acl can ci write /shop"},
+		example{begins: "web1$ syncagent acl show", then: "web1: syncagent acl show | grep 'for the history'"},
+		example{begins: "web1$ syncagent acl show", then: "web1: syncagent get /shop/banner | grep new"},
+		example{begins: "web1$ syncagent acl apply"},
+		example{
+			begins: "web1$ syncagent acl revert", with: map[string]string{"SERIAL": "$(awk '/^serial/ {print $2}' policy.txt)"},
+			then: "web1: syncagent acl can ci write /shop",
+		},
+		example{begins: "web1$ syncagent acl admit web2", before: "web2: " + startsFromFile},
+		example{begins: "web1$ syncagent acl revoke ci", then: "web2: syncagent get /site/page | grep new"},
+		example{begins: "web1$ syncagent acl revoke web4", then: "web2: syncagent get /both/y && ! syncagent get /both/x"},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
 			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",
 		},
+		example{begins: "web1$ syncagent id new ci", then: "web1: syncagent acl can ci write /site && ! syncagent acl can ci read /certs"},
+		example{begins: "web1$ syncagent acl can"},
 		rules("cn:grafana"),
 	)
 }
