@@ -1,21 +1,48 @@
 package hosts
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // TestManual types the pages that have many small examples, on the same hosts.
 func TestManual(t *testing.T) {
 	const socket = "/run/syncagent/agent.sock"
 	r := network(t, 2, 2)
+	exits := func(endOfCommand string, code int) map[string]string {
+		return map[string]string{endOfCommand + "\n": fmt.Sprintf("%s && exit 1 || test $? = %d\n", endOfCommand, code)}
+	}
 	r.read("docs/import-export.md",
-		example{begins: "syncagent import ./data", on: "web1", before: "web1: mkdir data; echo 1 >data/a", then: "web2: syncagent get /data/a | grep 1"},
-		example{begins: "git archive", except: "test/hosts/certificates_test.go has links of certbot; git is not on these hosts, so examples.txtar types that line"},
+		example{begins: "web1$ syncagent import ./data", before: "web1: mkdir data; echo 1 | tee data/app.ini data/old.ini", then: "web2: syncagent get /data/old.ini"},
+		example{begins: "web1$ rm data/old.ini", then: "web2: ! syncagent get /data/old.ini"},
+		example{begins: "web1$ ln -s", with: exits("/data", 8), then: "web1: rm data/current.ini"},
+		example{begins: "syncagent import /etc/letsencrypt", except: "certificates_test.go has links of certbot"},
+		example{begins: "git archive", except: "git is not on these hosts, so examples.txtar types it"},
+		example{
+			begins: "web1$ syncagent import /tls/..data",
+			before: "web1: mkdir -p /tls/..2027_01_01_1; cd /tls; ln -s ..2027* ..data; echo 1 | tee ..data/tls.{crt,key}; ln -s ..data/* .",
+		},
+		example{begins: "web1$ syncagent import /tls ", before: "web1: syncagent put /certs/shop/..data/tls.key old"},
+		example{
+			begins: "web1$ syncagent import repo ", with: exits("--delete", 6),
+			before: "web1: mkdir -p repo/dist blog; touch repo/dist/{a,b,c} blog/{d,e,f}; syncagent import repo/dist /sites/shop; syncagent import blog /sites/blog",
+		},
+		example{begins: "web1$ syncagent import repo/dist", with: exits("--delete", 6)},
+		example{begins: "web1$ tar -c", with: exits("--delete", 8), before: "web1: head -c 400000 /dev/zero >repo/dist/a"},
+		example{begins: "./generate-values", on: "web1", with: map[string]string{"./generate-values": "syncagent export /data -"}, then: "web2: syncagent get /generated/app.ini"},
+		example{begins: "web1$ chmod 700", before: "web1: mkdir keys; echo 1 >keys/api.key"},
+		example{begins: "web1$ chmod 640"},
+		example{begins: "web1$ chmod 644", then: "web2: syncagent ls -l /data/app.ini | grep 0644"},
 		example{
 			begins: "syncagent import ./site", on: "web1",
 			before: "web1: mkdir site; echo 1 >site/vendor-1.js; syncagent import site /site; rm site/*; head -c 400000 /dev/zero >site/vendor-2.js; echo 2 >site/index.html",
 			then:   "web2: syncagent ls /site | xargs | grep -x '/site/index.html /site/vendor-2.js'",
 		},
 		example{begins: "consul kv export", except: "cmd/syncagent/testdata has what these programs print"},
+		example{begins: "web1$ syncagent import app.env", before: `web1: printf 'DB_HOST=db1\nDB_PORT=5432\n' >app.env`},
+		example{begins: "env -i dash", on: "web1", before: `web1: printf 'DB_PORT=543\nDB_PORT=${DB_PORT}2\n' >.env; syncagent rm /app/DB_PORT`},
 		example{begins: "syncagent export /certs", on: "web1", before: "web1: echo key | syncagent put /certs/web/tls.key -", with: map[string]string{"ssh other tar -x": "tar -t"}, then: "web1: grep key certs/web/tls.key; test -s certs.tar.gz; test -s certs.jsonl"},
+		example{begins: "web1$ syncagent export /app"},
 	)
 	r.run("web1", `syncagent acl admit "$(syncagent id new deploy)" --group ''; syncagent acl show | sed '/^serial/a deploy /certs rw\ncn:grafana /certs read' >policy.txt
 syncagent acl apply policy.txt; echo new >tls.key`)
