@@ -113,7 +113,7 @@ type costs struct {
 }
 
 func (c costs) since(before costs) string {
-	return fmt.Sprintf("%.1f s of processor time, %d MB written", (c.processor - before.processor).Seconds(), (c.written-before.written)/1e6)
+	return fmt.Sprintf("%.1f s of CPU time, %d MB written", (c.processor - before.processor).Seconds(), (c.written-before.written)/1e6)
 }
 
 func costsOf(h *process.Host) (c costs, err error) {

@@ -66,7 +66,7 @@ func apiRate(callers, clients int) func(string) (float64, string, error) {
 		}
 		settled := time.Now()
 		err = wait(func() error { return process.Equal(hosts...) })
-		note := fmt.Sprintf("all equal %s later; processor of the agents", time.Since(settled).Round(time.Millisecond))
+		note := fmt.Sprintf("all equal %s later; CPU time of the agents", time.Since(settled).Round(time.Millisecond))
 		for i, after := range processorTimes(hosts) {
 			note += fmt.Sprint(" ", after-before[i])
 		}

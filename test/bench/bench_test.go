@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 // Some figures of each kind, with next to no work: they still run, and give something. Times are nobody's business here.
 func TestFiguresRun(t *testing.T) {
 	*scale, *repeat = 0.001, 1
-	some := regexp.MustCompile(`^(raw|durable put in process, 64|restore|catch-up, (1k single puts|200 MB in values of 4)|heal after a cut, 1k|100 writers|bytes on the wire per put, 2 agents, 5000|propagation p50 / p99, 2 agents, 5000|puts beside|growth: a put|etcd of 1: durable put, 64|bare gossipsub: message to the last, 2 hosts, 500|go-ds-crdt, bitswap, badger: (durable|catch-up))`)
+	some := regexp.MustCompile(`^(raw|durable put in process, 64|restore|catch-up, (1k single puts|200 MB in values of 4)|heal after a partition, 1k|100 writers|bytes on the wire per put, 2 agents, 5000|propagation p50 / p99, 2 agents, 5000|puts beside|growth: a put|etcd of 1: durable put, 64|bare gossipsub: message to the last, 2 hosts, 500|go-ds-crdt, bitswap, badger: (durable|catch-up))`)
 	run := 0
 	for _, f := range slices.Concat(storeFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), growthFigures(), etcdFigures(), libraryFigures()) {
 		if !some.MatchString(f.name) {
@@ -41,7 +41,7 @@ func TestFiguresRun(t *testing.T) {
 // Jobs of the page that need no servers, with next to no work.
 func TestReloadTableRuns(t *testing.T) {
 	*scale = 0.001
-	some := regexp.MustCompile(`^many files|no network|^renewals of 500$|^bytes of a put, sync|^mirror at rest`)
+	some := regexp.MustCompile(`^many files|no network|^renewals of 500$|^bytes of a put, sync|^idle mirror|^reads, .*(client|handler)`)
 	jobs := slices.DeleteFunc(jobsOf(pageStages()), func(j job) bool { return !some.MatchString(j.name) })
 	n := sizes{few: 1, many: 2, files: 10, changes: 1, window: 100 * time.Millisecond, rest: time.Millisecond}
 	r := results{}
@@ -50,7 +50,8 @@ func TestReloadTableRuns(t *testing.T) {
 			t.Fatalf("%s: %v", j.name, err)
 		}
 	}
-	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many", "renewals processor 500"} {
+	reads := []string{"reads, a bare Go HTTP handler", "read CPU, syncagent, `client.Get` in Go"}
+	for _, cell := range append(reads, "fill", "local fill", "plain", "check", "swap", "links", noStore+" many", "renewals processor 500") {
 		if r[cell] <= 0 || !strings.Contains(r.tables(n), r.show("", cell)) {
 			t.Errorf("%s is %g in\n%s", cell, r[cell], r.tables(n))
 		}

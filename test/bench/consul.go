@@ -17,23 +17,29 @@ import (
 	"syncagent/test/process"
 )
 
-// consulServers runs three servers on loopback. The hosts have no Consul client, and ask the servers directly.
-func consulServers(dir string) (*servers, error) {
+// consulServers runs three servers. The hosts have no Consul client, and ask the servers directly.
+func consulServers(dir string) (*servers, error) { return consulCluster(dir, 3) }
+
+func consulSocket(dir string, node int) string {
+	return filepath.Join(dir, fmt.Sprint("consul", node, ".sock"))
+}
+
+// consulCluster runs servers that answer on loopback and at their consulSocket.
+func consulCluster(dir string, nodes int) (*servers, error) {
 	path, err := exec.LookPath("consul")
 	if err != nil {
 		return nil, fmt.Errorf("%w: consul is not installed (conda-forge has it)", errAbsent)
 	}
-	const nodes = 3
 	ports := freePorts(3 * nodes)
 	s := &servers{}
 	for i := range nodes {
 		home, own := filepath.Join(dir, fmt.Sprint("consul", i)), ports[3*i:]
 		address := fmt.Sprint("127.0.0.", i+1) // newer versions open ports that older ones cannot be told to leave closed
 		config := fmt.Sprintf(`{"server": true, "bootstrap_expect": %d, "node_name": "s%d", "data_dir": %q,
-			"bind_addr": %q, "client_addr": %q, "retry_join": ["127.0.0.1:%d"], "retry_interval": "200ms",
+			"bind_addr": %q, "client_addr": %q, "addresses": {"http": %q}, "retry_join": ["127.0.0.1:%d"], "retry_interval": "200ms",
 			"ports": {"serf_lan": %d, "server": %d, "http": %d, "serf_wan": -1, "dns": -1, "grpc": -1},
 			"disable_update_check": true, "disable_anonymous_signature": true, "performance": {"raft_multiplier": 1}}`,
-			nodes, i, home, address, address, ports[0], own[0], own[1], own[2])
+			nodes, i, home, address, address, address+" unix://"+consulSocket(dir, i), ports[0], own[0], own[1], own[2])
 		if err := os.WriteFile(home+".json", []byte(config), 0o600); err != nil {
 			return nil, err
 		}

@@ -25,14 +25,14 @@ var backendCounts = []int{500, 5000}
 
 func costStages() []stage {
 	jobs := []job{
-		{"at rest, syncagent", 2 * time.Minute, agentsAtRest},
+		{"idle, syncagent", 2 * time.Minute, agentsAtRest},
 		{"bytes of a put, syncagent", 2 * time.Minute, agentsPutBytes},
 		{"bytes of a put, etcd", 2 * time.Minute, etcdPutBytes},
 	}
 	for _, p := range peers {
 		hasOwnServers := p.name != noStore && p.name != consulTemplate
 		if hasOwnServers {
-			jobs = append(jobs, job{"at rest, " + p.name, 2 * time.Minute, p.atRest})
+			jobs = append(jobs, job{"idle, " + p.name, 2 * time.Minute, p.atRest})
 		}
 	}
 	for _, backends := range backendCounts {

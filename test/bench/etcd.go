@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -120,7 +121,7 @@ type plainCodec struct{}
 
 func (plainCodec) Name() string                    { return "proto" }
 func (plainCodec) Marshal(m any) ([]byte, error)   { return m.(*message).bytes, nil }
-func (plainCodec) Unmarshal(b []byte, m any) error { m.(*message).bytes = b; return nil }
+func (plainCodec) Unmarshal(b []byte, m any) error { m.(*message).bytes = bytes.Clone(b); return nil }
 
 func appendField(b []byte, number protowire.Number, value []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), value)

@@ -44,6 +44,24 @@ var goals = []goal{
 	{"deploys sync", 2, "additions sync"},
 }
 
+// floor returns the measured bound of a figure whose goal lies beyond it on two cores. README.md explains each.
+func (r results) floor(figure string) string {
+	switch figure {
+	case "memory 100000":
+		return r.show("MB", "memory 0") + " for an empty agent"
+	case "year sync":
+		return "about 12 s without checking any signature"
+	}
+	return ""
+}
+
+func withFloor(goal, floor string) string {
+	if floor == "" {
+		return goal
+	}
+	return goal + " (floor: " + floor + ")"
+}
+
 // verdicts returns a line for each goal whose figures were measured.
 func (r results) verdicts(goals []goal) string {
 	var out strings.Builder
@@ -61,7 +79,7 @@ func (r results) verdicts(goals []goal) string {
 		if value > limit {
 			verdict = "missed"
 		}
-		fmt.Fprintf(&out, "%s: %s is %s, goal %s\n", verdict, g.figure, r.show("", g.figure), text)
+		fmt.Fprintf(&out, "%s: %s is %s, goal %s\n", verdict, g.figure, r.show("", g.figure), withFloor(text, r.floor(g.figure)))
 	}
 	return out.String()
 }

@@ -38,7 +38,7 @@ func putBesideHosts(dir string) (float64, string, error) {
 		return 0, "", err
 	}
 	many, err := putCost(filepath.Join(dir, "many"), otherHosts)
-	note := fmt.Sprintf("%s and %s of processor time for the writer and one receiver; the others are off, and left %d chains each",
+	note := fmt.Sprintf("%s and %s of CPU time for the writer and one receiver; the others are off, and left %d chains each",
 		many.Round(time.Microsecond), none.Round(time.Microsecond), runsOfHost)
 	used = 0
 	return many.Seconds() / none.Seconds(), note, err

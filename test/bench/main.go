@@ -32,6 +32,7 @@ var (
 // figure is a line of the table.
 type figure struct {
 	name, goal string
+	floor      string // a measured bound that the goal lies beyond
 	unit       string // of the value that measure gives
 	measure    func(dir string) (value float64, note string, err error)
 	long       bool // measured once
@@ -49,15 +50,18 @@ func main() {
 	}
 }
 
-// playPart does not return if the program has started itself once more, as a hostile member, the watcher of a peer or a job.
+// playPart does not return if the program has started itself once more, as a hostile member, the watcher of a peer, the bare handler or a job.
 func playPart() {
 	var err error
 	attack, peer, name := os.Getenv(attackVariable), os.Getenv(watcherVariable), os.Getenv(jobVariable)
+	socket := os.Getenv(handlerVariable)
 	switch {
 	case attack != "":
 		err = hostile(attack)
 	case peer != "":
 		err = watcher(peer, os.Args[1], os.Args[2], os.Args[3], os.Args[4] == "true")
+	case socket != "":
+		err = bareHandler(socket)
 	case name != "":
 		err = playJob(name)
 	default:
@@ -92,7 +96,7 @@ func run() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
-		fmt.Printf("| %-54s | %17s | %-22s | %s\n", f.name, shown, f.goal, note)
+		fmt.Printf("| %-54s | %17s | %-22s | %s\n", f.name, shown, withFloor(f.goal, f.floor), note)
 	}
 	return nil
 }
@@ -137,7 +141,7 @@ func (f *figure) median() (shown, note string, err error) {
 		note = join(note, show(all[0].value, f.unit)+" to "+show(all[len(all)-1].value, f.unit))
 	}
 	if busy > 0 {
-		note = join(note, "processor "+busy.Round(time.Millisecond).String())
+		note = join(note, "CPU time "+busy.Round(time.Millisecond).String())
 	}
 	return shown, note, nil
 }

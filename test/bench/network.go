@@ -26,9 +26,9 @@ func networkFigures() []figure {
 		{name: "catch-up, 10k single puts, 20 ms RTT", unit: "s", measure: catchUp(10_000, 1, 20*time.Millisecond)},
 		{name: "catch-up, 100k single puts, 20 ms RTT", unit: "s", measure: catchUp(100_000, 1, 20*time.Millisecond), long: true},
 		{name: "catch-up, 100k in batches of 100, 20 ms RTT", unit: "s", measure: catchUp(100_000, 100, 20*time.Millisecond)},
-		{name: "heal after a cut, 1k + 1k writes", goal: "0.3 s after reconnect", unit: "s", measure: heal(1000, 1)},
-		{name: "heal after a cut, 10k + 10k writes", goal: "0.3 s after reconnect", unit: "s", measure: heal(10_000, 1)},
-		{name: "heal after a cut, 10k + 10k writes by 64 clients", goal: "0.3 s after reconnect", unit: "s", measure: heal(10_000, 64)},
+		{name: "heal after a partition, 1k + 1k writes", goal: "0.3 s after reconnect", unit: "s", measure: heal(1000, 1)},
+		{name: "heal after a partition, 10k + 10k writes", goal: "0.3 s after reconnect", unit: "s", measure: heal(10_000, 1)},
+		{name: "heal after a partition, 10k + 10k writes by 64 clients", goal: "0.3 s after reconnect", unit: "s", measure: heal(10_000, 64)},
 		{name: "100 writers of one path at 5 agents, then equal", goal: "5 s", unit: "s", measure: hotKey},
 		{name: "idle traffic of a pair, 100k keys", goal: "100 B/s", unit: "B/s", measure: idle},
 		{name: "bytes on the wire per put, 2 agents, 20 puts/s", unit: "B", measure: wire(20)},
@@ -37,10 +37,12 @@ func networkFigures() []figure {
 	goals := map[[2]int]string{
 		{5, 20}: "0.9 / 1.5 ms", {5, 500}: "0.9 / 1.5 ms", {5, 5000}: "5 / 15 ms, none lost", {20, 20}: "2.5 / 8 ms",
 	}
+	floors := map[[2]int]string{{20, 20}: "the row of bare gossipsub with 20 hosts"}
 	for _, agents := range []int{2, 5, 10, 20} {
 		for _, rate := range []int{20, 500, 5000} {
+			key := [2]int{agents, rate}
 			name := fmt.Sprintf("propagation p50 / p99, %d agents, %d puts/s", agents, rate)
-			fs = append(fs, figure{name: name, goal: goals[[2]int{agents, rate}], unit: "s", measure: propagate(agents, rate)})
+			fs = append(fs, figure{name: name, goal: goals[key], floor: floors[key], unit: "s", measure: propagate(agents, rate)})
 		}
 	}
 	return fs

@@ -95,7 +95,7 @@ func headline(figures string) string {
 		{reloadRow, "- **Reload:** five hosts have written the file and run their command %s after a put with `--wait all --for triggered`.\n"},
 		{watchRow, "- **Latency:** a put is visible on another host after %s.\n"},
 		{putsRow, "- **Throughput:** three agents take %s durable puts a second from 64 callers.\n"},
-		{storeRow, "- **Memory:** an agent with 100,000 values needs %s at rest.\n"},
+		{storeRow, "- **Memory:** an idle agent with 100,000 values needs %s.\n"},
 	} {
 		_, cells, found := strings.Cut(figures, "\n| "+quote.row+" | ")
 		figure, _, _ := strings.Cut(cells, " |")

@@ -97,3 +97,10 @@ func TestGoalIsJudgedOnlyIfMeasured(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestGoalBeyondItsFloorIsStillMissed(t *testing.T) {
+	got := results{"memory 0": 50, "memory 100000": 50}.verdicts([]goal{{"memory 100000", 45, ""}})
+	if got != "missed: memory 100000 is 50, goal 45 (floor: 50 MB for an empty agent)\n" {
+		t.Error(got)
+	}
+}

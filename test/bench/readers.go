@@ -112,7 +112,8 @@ func serveReaders(h *process.Host) (client.Target, error) {
 // remoteReaders is from the call of a put of 2 KiB until the last of 2,000 readers has the value. The readers share the machine with
 // the agent. It fails if a policy that does not concern them makes one of them list again.
 func remoteReaders(_ string, _ sizes, figures results) error {
-	const changes, atOnce, rest = 5, 10, 10 * time.Second
+	const changes, atOnce = 5, 10
+	const rest = 15 * time.Second // the period of keep-alives: they all leave at once, and a shorter time could miss them
 	const rule = "cn:reader /m read"
 	count := scaled(readerCount) / atOnce * atOnce
 	h := processes(1)[0]
@@ -138,6 +139,7 @@ func remoteReaders(_ string, _ sizes, figures results) error {
 			return err
 		}
 	}
+	connected := time.Now()
 	var took []time.Duration
 	change := func() error {
 		began := time.Now()
@@ -157,6 +159,7 @@ func remoteReaders(_ string, _ sizes, figures results) error {
 	slices.Sort(took)
 	slices.Sort(used)
 	median := took[changes/2]
+	time.Sleep(time.Until(connected.Add(rest))) // the first keep-alive of a watch has its own timer
 	idle, err := processorFor(h, func() error { time.Sleep(rest); return nil })
 	if err != nil {
 		return err
@@ -212,5 +215,5 @@ func besideWatches(string) (float64, string, error) {
 		}
 		used = append(used, all/imports)
 	}
-	return used[1].Seconds() / used[0].Seconds(), fmt.Sprintf("%s of processor time, %s beside one watch", used[1], used[0]), nil
+	return used[1].Seconds() / used[0].Seconds(), fmt.Sprintf("%s of CPU time, %s beside one watch", used[1], used[0]), nil
 }

@@ -45,8 +45,20 @@ type servers struct {
 	watchers []int       // their processes
 }
 
-func etcdServers(dir string) (*servers, error) {
-	e, err := startEtcd(dir, 3)
+// load puts many values.
+func (s *servers) load(values map[string]string) error {
+	var puts errgroup.Group
+	puts.SetLimit(32)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		puts.Go(func() error { return s.put(name, values[name]) })
+	}
+	return puts.Wait()
+}
+
+func etcdServers(dir string) (*servers, error) { return etcdCluster(dir, 3) }
+
+func etcdCluster(dir string, nodes int) (*servers, error) {
+	e, err := startEtcd(dir, nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -135,13 +147,7 @@ func (p peerSystem) template(dir string, n sizes, r results) error {
 	if err != nil {
 		return err
 	}
-	values := addresses(n.values)
-	var puts errgroup.Group
-	puts.SetLimit(32)
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		puts.Go(func() error { return s.put(name, values[name]) })
-	}
-	if err := puts.Wait(); err != nil {
+	if err := s.load(addresses(n.values)); err != nil {
 		return err
 	}
 	c := p.newChanger(dir, func(word string) error { return s.put(hot, word) })

@@ -17,9 +17,9 @@ func sizingStages() []stage {
 		{[]job{single("puts of 1, syncagent", 0.15, 1, apiRate(1, 1)), single("puts of 1, etcd", 0.15, 1, etcdRate(3, 1))}, inTurns},
 		{[]job{single("puts of 64, syncagent", 0.2, 1, apiRate(64, 1)), single("puts of 64, etcd", 0.2, 1, etcdRate(3, 64))}, inTurns},
 		{[]job{single("put to watch, syncagent", 0.15, milli, apiLatency), single("put to watch, etcd", 0.15, milli, etcdLatency(3))}, inTurns},
+		{readJobs(), inTurns},
 		{[]job{
 			single("disk syncs", 1, 1, rawSync),
-			single("reads", 0.5, 1, readAPI(rawGet)),
 			single("put to 20 agents", 0.3, milli, propagate(20, 20)),
 			single("first sync of 200 MB", 1, 1, catchUpValues(4<<10, 1000)),
 			{"members by TCP", 3 * time.Minute, crowded},
@@ -29,7 +29,7 @@ func sizingStages() []stage {
 		{[]job{
 			{"stores", 6 * time.Minute, stores},
 			{"past hosts", 4 * time.Minute, pastHosts},
-			{"mirror at rest", 4 * time.Minute, mirrorAtRest},
+			{"idle mirror", 4 * time.Minute, mirrorAtRest},
 		}, together},
 	}
 }

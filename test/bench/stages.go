@@ -150,5 +150,5 @@ func (s *series) roundsText() string {
 	if s.most <= 1 {
 		return "Each figure was measured once.\n"
 	}
-	return fmt.Sprintf("Systems that are compared by the clock took turns, and their figures are medians of %s rounds.\n", rounds)
+	return fmt.Sprintf("Systems that are compared by wall-clock time took turns, and their figures are medians of %s rounds.\n", rounds)
 }

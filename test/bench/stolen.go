@@ -34,5 +34,5 @@ func stolenText(before, after ticks) string {
 	if stolen <= 0 || stolen*100 < wanted {
 		return ""
 	}
-	return fmt.Sprintf("The machine is virtual, and its host withheld %d %% of the processor time that the run asked for.\n", stolen*100/wanted)
+	return fmt.Sprintf("The machine is virtual, and its host withheld %d %% of the CPU time that the run asked for.\n", stolen*100/wanted)
 }

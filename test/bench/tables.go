@@ -9,7 +9,7 @@ import (
 
 // The rows that the README quotes.
 const (
-	reloadRow = "one value of 2 KB to 5 hosts, a put that somebody waits for"
+	reloadRow = "one value of 2 KB to 5 hosts, a put with `--wait`"
 	putsRow   = "durable puts a second, 64 callers"
 	watchRow  = "a put reaches a watch on another host"
 	storeRow  = "100,000 values"
@@ -38,13 +38,13 @@ func (r results) tables(n sizes) string {
 	}
 	alone := func(work, ours, local string) { row(work, ours, "", "", "", local) }
 
-	table("From a change to a reloaded application", "work", "syncagent", "etcd", "Consul", consulTemplate, noStore)
+	table("Latency from a write to a reload", "work", "syncagent", "etcd", "Consul", consulTemplate, noStore)
 	alone(fmt.Sprintf("a whole `import --delete --wait all --for triggered` to %d hosts, one of %d files changed", n.few, siteFiles), ms("deploy"), "")
-	alone(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "")
+	alone(fmt.Sprintf("one value of 2 KB to %d hosts, a put with `--wait`", n.few), ms("awaited"), "")
 	alone("the same as an import", ms("import"), "")
-	alone("one value, a put that nobody waits for", ms("default"), "")
+	alone("one value, a put without `--wait`", ms("default"), "")
 	compared("the same with `debounce` 1 ms, as in all rows below", "few")
-	compared("processor time of a host for it, without the command", "few processor")
+	compared("CPU time per host for that change, without the command", "few processor")
 	compared(fmt.Sprintf("one value to %d hosts", n.many), "many")
 	alone("one of "+files+" files", ms("plain"), "")
 	alone("the same with `check`", ms("check"), "")
@@ -52,51 +52,55 @@ func (r results) tables(n sizes) string {
 	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), ms(consulTemplate+" template"), "")
 	alone("the same as a template service", ms("render"), "")
 	alone(files+" files to a new host (no network: eight synced at a time)", ms("fill"), ms("local fill"))
-	alone("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "")
+	alone("CPU time of an import with "+commas(scaled(2000))+" watches of other paths, relative to one watch", r.show("times", "watches"), "")
 
-	table("Writes and reads", "three agents or servers, one client", "syncagent", "etcd")
+	table("Write throughput and latency", "three agents or servers, one client", "syncagent", "etcd")
 	row("durable puts a second, 1 caller", r.show("", "puts of 1, syncagent"), r.show("", "puts of 1, etcd"))
 	row(putsRow, r.show("", "puts of 64, syncagent"), r.show("", "puts of 64, etcd"))
 	row(watchRow, ms("put to watch, syncagent"), ms("put to watch, etcd"))
-	row("reads a second from one agent, 16 callers", r.show("", "reads"), "")
 
-	table("What work costs", "one agent or server", "syncagent", "etcd", "Consul")
-	row("a put of 100 bytes, to disk", r.show("KB", "put bytes, syncagent"), r.show("KB", "put bytes, etcd"), "")
+	table("Read throughput", "one agent or server, 16 callers", "reads a second", "server CPU time per read")
+	for _, w := range readWays {
+		row(w.name, r.show("", "reads, "+w.name), r.show("µs", "read CPU, "+w.name))
+	}
+
+	table("CPU usage and disk I/O", "one agent or server", "syncagent", "etcd", "Consul")
+	row("a put of 100 bytes: disk writes", r.show("KB", "put bytes, syncagent"), r.show("KB", "put bytes, etcd"), "")
 	for _, count := range backendCounts {
 		work := fmt.Sprintf("%d renewals a second from another host, a template over %s backends", renewalRate, commas(scaled(count)))
-		row(work+": share of a core", r.show("%", fmt.Sprint("renewals processor ", count)), "", "")
-		row("the same, to disk", r.show("GB a day", fmt.Sprint("renewals disk ", count)), "", "")
+		row(work+": CPU usage", r.show("%", fmt.Sprint("renewals processor ", count)), "", "")
+		row("the same: disk writes", r.show("GB a day", fmt.Sprint("renewals disk ", count)), "", "")
 	}
-	row("a mirror of "+files+" files at rest, to disk", r.show("bytes a second", "mirror rest disk"), "", "")
-	row("at rest: processor time a second", ms("rest"), ms("etcd rest"), ms("Consul rest"))
-	row("at rest: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"))
+	row("an idle mirror of "+files+" files: disk writes", r.show("bytes a second", "mirror rest disk"), "", "")
+	row("idle: CPU time a second", ms("rest"), ms("etcd rest"), ms("Consul rest"))
+	row("idle: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"))
 
-	table("What a host needs", "store", "memory at rest", "disk", "start after kill -9", "first sync of a new host", "its peak memory")
+	table("Memory, disk space and startup time", "store", "memory when idle", "disk", "startup after kill -9", "first sync of a new host", "its peak memory")
 	for _, size := range storeSizes {
 		of := func(unit, name string) string { return r.show(unit, fmt.Sprint(name, " ", size)) }
 		row(commas(int(float64(size)**scale))+" values", of("MB", "memory"), of("MB", "disk"), of("s", "start"), of("s", "sync"), of("MB", "sync memory"))
 	}
 	row(commas(scaled(valuesBytes)/1e6)+" MB in values of 4 KB, agents in one process", "", "", "", r.show("s", "first sync of 200 MB"), "")
 
-	table("Many hosts", "one agent with", "memory", "share of a core at rest", "work", "time")
+	table("Large fleets", "one agent with", "memory", "idle CPU usage", "work", "time")
 	memory := func(name string) string { return r.show("MB", name+" memory") }
 	rest := func(name string) string { return r.show("%", name+" rest") }
 	row("19 others, all in one process", "", "", "a put reaches all", ms("put to 20 agents"))
-	row(commas(scaled(crowdMembers))+" members by TCP", memory("crowd"), rest("crowd"), "processor time for a put to all", ms("crowd put"))
-	row("", "", "", "processor time for a new connection", ms("crowd connection"))
-	row(commas(scaled(pastHostCount))+" past hosts", memory("past"), rest("past"), "processor time of a new host's first sync", r.show("s", "past sync"))
+	row(commas(scaled(crowdMembers))+" members by TCP", memory("crowd"), rest("crowd"), "CPU time for a put to all", ms("crowd put"))
+	row("", "", "", "CPU time for a new connection", ms("crowd connection"))
+	row(commas(scaled(pastHostCount))+" former hosts", memory("past"), rest("past"), "CPU time of a new host's first sync", r.show("s", "past sync"))
 	row(commas(scaled(readerCount))+" remote readers", memory("readers"), rest("readers"), "all have a change of 2 KB", ms("readers change"))
-	row("", "", "", "processor time for that change", ms("readers processor"))
+	row("", "", "", "CPU time for that change", ms("readers processor"))
 
-	table("What age costs", "one reader", "figure")
-	row(commas(scaled(agedBackends))+" backends that renew every 20 s, day eight: peak memory without mapped files", r.show("MB", "day eight memory"))
-	row("the same: processor time of its store in an hour", r.show("s", "day eight processor"))
+	table("Long-running stores", "one reader", "figure")
+	row(commas(scaled(agedBackends))+" backends that renew every 20 s, day eight: peak private memory", r.show("MB", "day eight memory"))
+	row("the same: CPU time of its store in an hour", r.show("s", "day eight processor"))
 	row("the same on day one", r.show("s", "day one processor"))
 	row("day eight: disk, once the writers have compacted", r.show("MB", "day eight disk"))
-	row("first sync, "+commas(scaled(agedFleet))+" hosts after a year: processor time", r.show("s", "year sync"))
+	row("first sync, "+commas(scaled(agedFleet))+" hosts after a year: CPU time", r.show("s", "year sync"))
 	deletes := commas(scaled(agedDeploys) * deployFiles)
-	row("first sync, deploys with "+deletes+" file names: processor time; memory", r.show("s", "deploys sync")+"; "+r.show("MB", "deploys memory"))
-	row("first sync, as many values: processor time", r.show("s", "additions sync"))
+	row("first sync, deploys with "+deletes+" file names: CPU time; memory", r.show("s", "deploys sync")+"; "+r.show("MB", "deploys memory"))
+	row("first sync, as many values: CPU time", r.show("s", "additions sync"))
 	return out.String()
 }
 
