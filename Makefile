@@ -26,7 +26,10 @@ race ?=
 # On a fresh machine, compiling takes longer than the tests. It takes a quarter less without debug information and, outside the standard
 # library, without inlining. Compiler and linker also collect their garbage less often.
 # GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
-quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false '-toolexec=env GOGC=400')
+quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false '-toolexec=env $(toolenv)')
+toolenv = GOGC=400
+# The packages of `make test` keep the cores busy, so each tool costs least with one thread. This does not change what it writes.
+test: toolenv = GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
 demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
 demo test test-all system: export CGO_ENABLED ?= 0
 
@@ -61,9 +64,12 @@ demo: ## three agents on this machine, a network partition and its healing; leav
 # starts. The scripts of cmd/syncagent stay in `make test`, and run the commands against whole agents.
 system = ./test/*/ ./agent ./agent/client/... ./cmd/syncagent/internal/...
 
+# These packages take longest. Go starts packages in the order given, and each only once, so they go first and none runs alone at the end.
+longest = ./p2p ./cmd/syncagent ./sync/mirror ./crdtstore ./agent/mirrors
+
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
 test: ## the quick tests, or those of PACKAGES; race=-race adds the race detector
-	$(gotest) -short $(or $(PACKAGES),$$($(GO) list ./... | grep -vxF "$$($(GO) list $(system))"))
+	$(gotest) -short $(or $(PACKAGES),$(longest) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(system))"))
 
 # Go cannot see that a change concerns a test which builds the program itself, so these two always run.
 test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`
