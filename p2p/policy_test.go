@@ -55,6 +55,7 @@ func TestOldestTextCounts(t *testing.T) {
 
 // An earlier release may keep more texts than the limit lets through in an hour. They must not hold up ours.
 func TestPileOfOldTextsDelaysNoPolicy(t *testing.T) {
+	t.Parallel()
 	ka, kb := testKey(t), testKey(t)
 	keys := []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}
 	old := newFake(ka, &fakePolicy{Number: codec.MaxHaves, Keys: keys})

@@ -103,6 +103,7 @@ func TestPeerOverItsLimitIsNotDead(t *testing.T) {
 // TestWorkIsChargedThatFewBytesCause: a small frame that decompresses to a large one, or makes us go over the whole store, is
 // charged for what it costs.
 func TestWorkIsChargedThatFewBytesCause(t *testing.T) {
+	t.Parallel()
 	work := map[string]func(f *codec.Conn) error{
 		"vectors": func(f *codec.Conn) error {
 			return f.Write(codec.FrameVector, codec.Compress(make([]byte, codec.PositionsPerFrame*codec.PositionSize)))

@@ -86,6 +86,7 @@ func TestStatusOfACommandThatWasKilled(t *testing.T) {
 
 // A reload that fails leaves the alarms of the mirrors that go on.
 func TestFailedReloadKeepsTheAlarmOfFaultyTriggerFiles(t *testing.T) {
+	t.Parallel()
 	top := t.TempDir()
 	c := config.Default()
 	c.DataDir, c.Network = filepath.Join(top, "data"), record.NetworkID{1}.String()
