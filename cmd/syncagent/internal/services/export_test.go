@@ -3,17 +3,17 @@ package services
 import (
 	"context"
 	"os"
-	"regexp"
 	"time"
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/internal/lazyregexp"
 )
 
 // LiveIn has this process keep all that belongs to root below a directory, and wait less.
 func LiveIn(dir string) {
 	StateDir, unit.Files, unit.State, unit.RenderState = dir+"/state", dir+"/units", dir+"/mirrors", dir+"/templates"
-	unit.Hidden, grace = regexp.MustCompile(`^$`), 300*time.Millisecond
+	unit.Hidden, grace = lazyregexp.New(`^$`), 300*time.Millisecond
 	hold, lookInterval = 100*time.Millisecond, time.Second
 }
 
