@@ -11,6 +11,7 @@ const (
 	triggered = " --wait all --for triggered"
 	badSite   = "syncagent put /config/web/site.conf 'server { lissten 8080; }'" + triggered
 	localSite = "localhost:8080"
+	noWarning = "syncagent config check >said 2>&1; ! grep containers.md said"
 )
 
 func goodSite(answer string) string {
@@ -103,6 +104,7 @@ func TestContainersDocker(t *testing.T) {
 		example{begins: "web1$ syncagent put"},
 	)
 	web := r.host("web1")
+	web.must(noWarning)
 	web.changeSite(localSite)
 	r.recipe("Reload with a signal", example{begins: "docker exec", on: "web1"})
 	web.must("systemctl restart docker")
@@ -144,6 +146,7 @@ func TestContainersPodman(t *testing.T) {
 	)
 	web := r.host("web1")
 	web.gets("one", localSite)
+	web.must(noWarning)
 	web.changeSite(localSite)
 	web.survivesPowerCut()
 
