@@ -23,7 +23,7 @@ func sizingStages() []stage {
 			single("put to 20 agents", 0.3, milli, propagate(20, 20)),
 			single("first sync of 200 MB", 1, 1, catchUpValues(4<<10, 1000)),
 			{"members by TCP", 3 * time.Minute, crowded},
-			{"remote readers", 2 * time.Minute, remoteReaders},
+			{"remote readers", 3 * time.Minute, remoteReaders},
 		}, once},
 		// The other two do their work while the stores are filled and settle, which nobody times, and then only wait.
 		{[]job{
