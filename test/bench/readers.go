@@ -139,7 +139,6 @@ func remoteReaders(_ string, _ sizes, figures results) error {
 			return err
 		}
 	}
-	connected := time.Now()
 	var took []time.Duration
 	change := func() error {
 		began := time.Now()
@@ -159,7 +158,7 @@ func remoteReaders(_ string, _ sizes, figures results) error {
 	slices.Sort(took)
 	slices.Sort(used)
 	median := took[changes/2]
-	time.Sleep(time.Until(connected.Add(rest))) // the first keep-alive of a watch has its own timer
+	settle() // by then the watches also share the timer of their keep-alives
 	idle, err := processorFor(h, func() error { time.Sleep(rest); return nil })
 	if err != nil {
 		return err
