@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/lazyregexp"
 )
 
 // makeService runs `syncagent mirror` while the agent is down.
@@ -61,7 +61,7 @@ func TestDropInLetsAServiceSeeAHome(t *testing.T) {
 		"LoadState=not-found ProtectHome=no":     false,
 	} {
 		fakeSystemd(t)
-		unit.Hidden = regexp.MustCompile("^/home/")
+		unit.Hidden = lazyregexp.New("^/home/")
 		systemctl := filepath.Join(os.Getenv("PATH"), "systemctl")
 		if err := os.Remove(systemctl); err != nil {
 			t.Fatal(err)

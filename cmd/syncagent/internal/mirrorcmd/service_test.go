@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +21,7 @@ import (
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/lazyregexp"
 )
 
 // mirrorProgram has only the commands under test.
@@ -119,7 +119,7 @@ func fakeSystemd(t *testing.T) {
 	t.Helper()
 	oldFiles, oldState, oldHidden := unit.Files, unit.State, unit.Hidden
 	t.Cleanup(func() { unit.Files, unit.State, unit.Hidden = oldFiles, oldState, oldHidden })
-	unit.Files, unit.State, unit.Hidden = t.TempDir(), t.TempDir(), regexp.MustCompile(`^$`)
+	unit.Files, unit.State, unit.Hidden = t.TempDir(), t.TempDir(), lazyregexp.New(`^$`)
 	bin := t.TempDir()
 	if err := os.Symlink("/bin/true", filepath.Join(bin, "systemctl")); err != nil {
 		t.Fatal(err)
