@@ -30,7 +30,7 @@ const (
 const cmdLives = "cmd/syncagent/internal/lives"
 
 // below lists, for every folder that holds packages, what of ours they may import. A folder stands for itself and all
-// below it; the longest match counts. This is the table of ARCHITECTURE.md. All but the pure
+// below it; the longest match counts. This is the table of docs/design-packages.md. All but the pure
 // packages may import the leaves in internal.
 var below = map[string][]string{
 	"cmd/syncagent":          {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},

@@ -15,7 +15,7 @@
 // compared. After a start or a jump of its clock it first has to catch up with another member. It also waits for seven days after
 // it met an agent that does not know marks, unless the policy says "format 2".
 //
-// ARCHITECTURE.md says what a receiver keeps of a replaced block. An orphan whose week is over goes with all older versions of its
+// docs/design-store.md says what a receiver keeps of a replaced block. An orphan whose week is over goes with all older versions of its
 // path.
 package compact
 

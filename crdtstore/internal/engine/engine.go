@@ -1,6 +1,6 @@
 // Package engine makes the blocks of one chain of this agent with go-ds-crdt.
 //
-// The library gets no blocks of others: it lets the highest block win, and we the latest write (ARCHITECTURE.md, "Reasons"). So
+// The library gets no blocks of others: it lets the highest block win, and we the latest write (docs/design-store.md). So
 // nothing is read through it, and what it writes is dropped: the store keeps the blocks.
 package engine
 
