@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"syncagent/crdtstore/record"
 )
@@ -175,7 +176,8 @@ func (t tally) byShift(vanished map[string]int) map[shift]matched {
 }
 
 // vanishedDirs returns how many names are gone from each top directory that the input lacks. A directory has a successor, and has not
-// vanished, if the input has most of its files at the same depth: v2/ may contain a v1/, and the dumps of 01/31/ are followed by 02/01/.
+// vanished, if the input has most of its files at the same depth, or a top directory that differs only in its digits: v2/ may contain
+// a v1/, and the dumps of 01/31/ are followed by 02/01/.
 func (c *census) vanishedDirs(gone map[string]bool) (map[string]int, error) {
 	type place struct {
 		depth int
@@ -184,13 +186,15 @@ func (c *census) vanishedDirs(gone map[string]bool) (map[string]int, error) {
 	placeOf := func(name string) place { return place{strings.Count(name, "/"), path.Base(name)} }
 	vanished := map[string]int{}
 	vacant := map[place]bool{}
+	ended := map[string]bool{} // by seriesOf
 	for name := range gone {
 		vanished[topOf(name)]++
 		vacant[placeOf(name)] = true
+		ended[seriesOf(name)] = true
 	}
 	delete(vanished, "")
 	err := c.names.Each(func(name string) error {
-		delete(vanished, topOf(name))
+		delete(ended, seriesOf(name))
 		delete(vacant, placeOf(name))
 		return nil
 	})
@@ -200,12 +204,17 @@ func (c *census) vanishedDirs(gone map[string]bool) (map[string]int, error) {
 			succeeded[topOf(name)]++
 		}
 	}
-	maps.DeleteFunc(vanished, func(top string, names int) bool { return 2*succeeded[top] > names })
+	maps.DeleteFunc(vanished, func(top string, names int) bool { return !ended[seriesOf(top)] || 2*succeeded[top] > names })
 	return vanished, err
 }
 
 // topOf returns the first directory of a name with its slash, or "" if it has none.
 func topOf(name string) string { return name[:strings.IndexByte(name, '/')+1] }
+
+// seriesOf returns the top directory of a name without its digits.
+func seriesOf(name string) string {
+	return strings.Join(strings.FieldsFunc(topOf(name), unicode.IsDigit), "")
+}
 
 // splits yields the two sides of each slash in a name.
 func splits(name string) iter.Seq2[string, string] {

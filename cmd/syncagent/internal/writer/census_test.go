@@ -36,6 +36,10 @@ func TestFindShift(t *testing.T) {
 		{"different directories", "a b", "s/a t/b", shift{}},
 		{"a repeated name", "a b c", "s/a s/a s/a", shift{}},
 		{"another directory", "v1/a v1/b", "v2/a v2/b", shift{}},
+		{"dated dumps", "01/31/a-0131 01/31/b-0131", "02/01/a-0201 02/01/b-0201", shift{}},
+		{"dated dumps from too high", "01/30/a-0130 01/30/b-0130", "s/01/31/a-0131 s/01/31/b-0131", shift{dir: "s", added: true}},
+		{"the same dumps below their year", "01/31/a 01/31/b", "2027/01/31/a 2027/01/31/b", shift{dir: "2027", added: true}},
+		{"a release with renamed files", "v9/1 v9/2", "v10/3 v10/4 v10/api/v9/a", shift{}},
 		{"a part of a name", "a b", "sa sb", shift{}},
 	} {
 		all := census{prefix: "/p", stored: map[[16]byte]bool{}}
