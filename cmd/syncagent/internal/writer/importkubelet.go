@@ -34,6 +34,7 @@ type kubeletCopies struct {
 	asked   *filter.Filter  // the include patterns that name such a directory; nil: there are none
 	taken   map[string]bool // the directories that no pattern asks for; true: the store has it, so it is still imported
 	leftOut unwritten       // the contents of the copies in an archive
+	others  bool            // the input has a file outside of these directories
 }
 
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
@@ -86,6 +87,14 @@ func (i *Importer) keepCopy(v *convert.Value) error {
 // warnOfCopies says how to remove the copies that the store has of the input's volumes, including those of earlier renewals.
 func (i *Importer) warnOfCopies(ctx context.Context) {
 	if len(i.kubelet.taken) == 0 {
+		return
+	}
+	if !i.kubelet.others { // then the stored files are no copies, and nobody must be told to remove them
+		if i.empty {
+			i.bar.Clear()
+			i.env.Warn("nothing was imported, because all files of the input are in the kubelet's directories, such as %s", kubeletData)
+			i.env.Hint("import VOLUME/..data, or the output of `tar -cC VOLUME/..data .`")
+		}
 		return
 	}
 	volumes := map[string]bool{}
