@@ -110,6 +110,36 @@ func (lines carriedLines) prune(env *cli.Env, bare *change, need demand) []*carr
 	})
 }
 
+// splitOrPrune is split, but prunes the carried lines if their parts do not fit: a line that is not in the file must not block the removal
+// of a right. The admin then decides about all of their values, by --keep or --drop.
+func (s surplusLines) splitOrPrune(env *cli.Env, p *change, voided []voidedVersion, going map[record.Version]bool) error {
+	err := s.split(p, voided, going)
+	if api.CodeOf(err) != api.CodeTooLarge {
+		return err
+	}
+	ended := s.ending(voided, going)
+	pruned := slices.DeleteFunc(slices.Clone(p.carried.keeps), func(k acl.Keep) bool { return ended[k] == nil })
+	if len(pruned) == 0 {
+		return err
+	}
+	text, err := acl.RemoveKeeps(p.text, pruned)
+	if err != nil {
+		return err
+	}
+	if err := p.replace(text); err != nil {
+		return err
+	}
+	for _, k := range pruned {
+		delete(s, k)
+	}
+	warnOfPruned(env, len(pruned), "writes of which only a part would stay; all of their values need --keep again")
+	return s.split(p, voided, going)
+}
+
+func warnOfPruned(env *cli.Env, lines int, what string) {
+	env.Warn("the policy is short of room, so this prunes %s for %s", api.Counted(lines, "`keep` line"), what)
+}
+
 // markedLineSize is the size of a keep line for the history, in bytes.
 var markedLineSize = len("keep       \r\n") + len(acl.Keep{}.String()) + len(surplusMark)
 
@@ -145,6 +175,6 @@ func (r *pruner) remove(matches func(*carriedLine) bool, needed func() bool, wha
 		}
 	}
 	if n := len(candidates) - len(r.lines); n > 0 {
-		r.env.Warn("the policy is short of room, so this prunes %s for %s", api.Counted(n, "`keep` line"), what)
+		warnOfPruned(r.env, n, what)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
 )
 
 func TestCarriedLinesMakeWayOnlyWhenRoomRunsShort(t *testing.T) {
@@ -62,4 +64,24 @@ func TestPruningChangesNoPath(t *testing.T) {
 	k.void(slot(4, 0), &apiv1.VoidedVersion{Superseded: true, HiddenBy: slot(5, 0).String()})
 	left := lines.prune(&k.env, &k.change, lines.weigh(&k.effect))
 	k.wantAdded(k.change.carried.add(k.change.text, left), singles(3, 1))
+}
+
+func TestOnlyACarriedLineIsPrunedIfItsPartsDoNotFit(t *testing.T) {
+	k := newKeeping(t, acl.MaxKeeps-2, 0)
+	keeps := []acl.Keep{wholeWrite(slot(1, 0)), wholeWrite(slot(2, 0))}
+	text, err := acl.AddKeeps(k.change.text, keeps)
+	k.must(err)
+	k.must(k.change.replace(text))
+	lines := surplusOf(keeps, []record.Version{slot(1, 0), slot(1, 1)})
+	k.void(slot(1, 2), &apiv1.VoidedVersion{})
+	going := map[record.Version]bool{slot(1, 2): true}
+	if err := lines.splitOrPrune(&k.env, &k.change, k.effect.voided.all, going); api.CodeOf(err) != api.CodeTooLarge {
+		t.Fatalf("a line of the file: %v", err)
+	}
+	k.change.carried.keeps = keeps
+	k.must(lines.splitOrPrune(&k.env, &k.change, k.effect.voided.all, going))
+	k.wantAdded(k.change.text, keeps[1:])
+	if !strings.Contains(k.said.String(), "prunes 1 `keep` line") {
+		t.Errorf("it says: %s", &k.said)
+	}
 }

@@ -77,7 +77,7 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions,
 	if onlyCurrent && !slices.ContainsFunc(current, func(v record.Version) bool { return going[v] }) {
 		return nil
 	}
-	return lines.split(p, bare.voided.all, going)
+	return lines.splitOrPrune(env, p, bare.voided.all, going)
 }
 
 // previewWithout returns the effect that a change would have without these lines.
@@ -160,8 +160,8 @@ func writtenAfter(ctx context.Context, env *cli.Env, trustedUntil map[record.Pub
 	return versions, nil
 }
 
-// split replaces each line that covers a version which goes. What was asked for stays, as do the other current versions.
-func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.Version]bool) error {
+// ending returns the lines that cover a version which goes.
+func (s surplusLines) ending(voided []voidedVersion, going map[record.Version]bool) surplusLines {
 	ended := surplusLines{}
 	for _, v := range voided {
 		for _, line := range []acl.Keep{{Version: v.version}, wholeWrite(v.version)} {
@@ -170,6 +170,12 @@ func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.
 			}
 		}
 	}
+	return ended
+}
+
+// split replaces each line that covers a version which goes. What was asked for stays, as do the other current versions.
+func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.Version]bool) error {
+	ended := s.ending(voided, going)
 	var asked, others []acl.Keep
 	for line, indexes := range ended {
 		for i := range indexes {
