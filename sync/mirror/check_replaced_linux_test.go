@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
 
@@ -146,4 +147,41 @@ func TestReplacementThatSpoilsAMountGetsAnotherView(t *testing.T) {
 		return runCommand(ctx, c, stdin, env)
 	}
 	must(t, m.Once(t.Context()))
+}
+
+// neverViewed returns a mirror that gets no view, and whose file is moved away and back during each attempt.
+func (b *bench) neverViewed(why error) *Mirror {
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	b.src.write(put("/p/a", "2"))
+	b.opt.Check = []string{"true"}
+	m := b.mirror()
+	m.run = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+		if len(c.Via) == 0 {
+			return trigger.Result{}
+		}
+		must(b.t, os.Rename(b.path("a"), b.path("b")), os.Rename(b.path("b"), b.path("a")))
+		return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + why.Error()), Err: why}
+	}
+	return m
+}
+
+func TestReplacementsThatSpoilEveryMountRefuseTheChange(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	err := b.neverViewed(unix.ENOENT).Once(t.Context())
+	if err == nil || !strings.Contains(err.Error(), b.path("a")+" was replaced") {
+		t.Error(err)
+	}
+	b.expect(map[string]string{"a": "1"})
+}
+
+func TestReplacementsRefuseNothingOnAHostWithoutNamespaces(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	err := b.neverViewed(&os.PathError{Op: "fork/exec", Err: unix.EPERM}).Once(t.Context())
+	if err != nil && strings.Contains(err.Error(), "was replaced") {
+		t.Error(err)
+	}
+	b.expect(map[string]string{"a": "2"})
 }

@@ -8,6 +8,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -159,6 +160,9 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 // errSudo: a user namespace maps no user to root.
 var errSudo = errors.New("it uses sudo, which does not work in a user namespace")
 
+// errNoNamespace is a limit of the host, whatever happens to the files.
+var errNoNamespace = errors.New("no mount namespace")
+
 // errNeedsStaged voids even a pass: a daemon may have found no files in the copy, and the check itself too many.
 var errNeedsStaged = errors.New("the check uses the staged files")
 
@@ -174,7 +178,7 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	c.Timeout += time.Duration(len(view.Put)/mountsPerSecond) * time.Second
 	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
-		return r, errors.New("no mount namespace: " + notStarted.Err.Error())
+		return r, fmt.Errorf("%w: %w", errNoNamespace, notStarted.Err)
 	}
 	if view.CopyWasUsed() {
 		return r, errNeedsStaged

@@ -18,20 +18,20 @@ import (
 // There is only one more run, so that a program which keeps replacing the file cannot block the mirror.
 func (j *Job) inIntactView(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
 	r, first, err := j.inWatchedView(ctx, view)
-	if first == "" || errors.Is(err, errNeedsStaged) {
+	if first == "" || errors.Is(err, errNeedsStaged) || errors.Is(err, errNoNamespace) {
 		return r, err
 	}
 	hadView := err == nil // a replacement can also make a mount fail
 	r, second, err := j.inWatchedView(ctx, view)
 	switch {
-	case errors.Is(err, errNeedsStaged), err != nil && !hadView:
+	case errors.Is(err, errNeedsStaged):
 		return r, err
-	case err != nil: // the change must not go live unchecked, as it would on a host without views
-		return refuseReplaced(view, first), nil //nolint:nilerr // the retry meets the error again if it lasts
 	case second != "":
 		return refuseReplaced(view, second), nil
+	case err != nil && hadView: // the change must not go live unchecked, as it would on a host without views
+		return refuseReplaced(view, first), nil //nolint:nilerr // the retry meets the error again if it lasts
 	}
-	return r, nil
+	return r, err
 }
 
 func refuseReplaced(view sandbox.Spec, path string) trigger.Result {
