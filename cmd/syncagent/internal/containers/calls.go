@@ -2,27 +2,32 @@ package containers
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"syncagent/internal/lazyregexp"
 )
 
 // action is what a subcommand of an engine does to a container.
 type action int
 
 const (
-	enters action = iota + 1 // runs a program in a container that is running
-	runs                     // makes a new container
-	starts                   // starts the application's container
+	enters  action = iota + 1 // runs a program in a container that is running
+	visits                    // joins a container's namespaces, but runs no program there
+	creates                   // makes a new container
+	runs                      // makes a new container, and starts it
+	starts                    // starts the application's container
 )
 
 var (
 	engines = []string{"docker", "docker-compose", "podman", "podman-compose", "podman-remote", "nerdctl", "kubectl", "crictl"}
 	// nouns may stand between an engine and its verb.
 	nouns = []string{"container", "compose", "pod", "kube"}
-	// verbs lacks the subcommands that start no process in a container, such as kill or `compose config`. They work as they are.
-	verbs = map[string]action{"exec": enters, "run": runs, "create": runs, "start": starts, "restart": starts, "up": starts, "play": starts}
+	// verbs lacks the subcommands that neither make, start nor enter a container, such as kill or `compose config`. They work as they are.
+	verbs = map[string]action{
+		"exec": enters, "cp": visits, "top": visits, "create": creates, "run": runs,
+		"start": starts, "restart": starts, "up": starts, "play": starts,
+	}
 )
 
 // call is a place where a text calls a container engine.
@@ -32,39 +37,38 @@ type call struct {
 	delegated    bool   // systemd or another host does the work, so the caller's confinement does not apply
 }
 
-func (c call) does(a action) bool { return verbs[c.verb] == a }
+func (c call) does(oneOf ...action) bool { return slices.Contains(oneOf, verbs[c.verb]) }
 
 var (
-	comment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)(^|\s)#.*$`) })
+	comment = lazyregexp.New(`(?m)(^|\s)#.*$`)
 	// statement matches up to the next separator of the shell that is not quoted.
-	statement = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`('[^'\n]*'|"[^"\n]*"|[^;&|\n])+`) })
+	statement = lazyregexp.New(`('[^'\n]*'|"[^"\n]*"|[^;&|\n])+`)
 	// rootUser matches the flag for root or $(id -u) in the joined words of a call, also at the end of short flags such as -tu.
-	rootUser = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` (--user |-[dit]*u ?)(0|root|id -u)[: ]`) })
+	rootUser = lazyregexp.New(` (--user |-[dit]*u ?)(0|root|id -u)[: ]`)
 )
 
 // code returns a script without its comments, and with continued lines joined.
 func code(script string) string {
-	return strings.ReplaceAll(comment().ReplaceAllString(script, ""), "\\\n", " ")
+	return strings.ReplaceAll(comment.ReplaceAllString(script, ""), "\\\n", " ")
 }
 
-// callsIn finds the first call in each statement. It goes by words, so it also reads a list of arguments in another language than the shell's.
+// callsIn finds the calls in each statement. It goes by words, so it also reads a list of arguments in another language than the shell's.
 func callsIn(text string) (found []call) {
-	for _, line := range statement().FindAllString(text, -1) {
+	for _, line := range statement.FindAllString(text, -1) {
 		words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r'\"`$()[],;=@", r) })
-		if c, ok := firstCall(words); ok {
-			found = append(found, c)
-		}
+		found = append(found, callsAmong(words)...)
 	}
 	return found
 }
 
-// firstCall finds an engine that is followed by a verb, with only nouns, flags and their values in between.
-func firstCall(words []string) (call, bool) {
+// callsAmong finds each engine that is followed by a verb, with only nouns, flags and their values in between.
+func callsAmong(words []string) (found []call) {
 	engine := ""
 	for i, word := range words {
 		if engine != "" && verbs[word] != 0 {
-			asRoot := rootUser().MatchString(strings.Join(words[i:], " ") + " ")
-			return call{engine: engine, verb: word, asRoot: asRoot, delegated: delegates(words[:i])}, true
+			asRoot := rootUser.MatchString(strings.Join(words[i:], " ") + " ")
+			found = append(found, call{engine: engine, verb: word, asRoot: asRoot, delegated: delegates(words[:i])})
+			engine = ""
 		}
 		isOption := engine != "" && (strings.HasPrefix(word, "-") || strings.HasPrefix(words[i-1], "-"))
 		switch {
@@ -75,7 +79,7 @@ func firstCall(words []string) (call, bool) {
 			engine = ""
 		}
 	}
-	return call{}, false
+	return found
 }
 
 // delegates reports whether the words before a verb hand the work to another process than a child of the caller.

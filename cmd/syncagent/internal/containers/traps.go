@@ -13,7 +13,7 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// maxScript is the size of the largest script that is read, as for the mirror's own search for $SYNCAGENT_STAGED.
+// maxScript is the size of the largest script that is read.
 const maxScript = 1 << 20
 
 // Warning describes a trap, and the form of the command that works.
@@ -47,22 +47,22 @@ var traps = []struct {
 	effect, hint string
 }{
 	{
-		func(u use) bool { return u.seesOldFiles() && !u.does(runs) },
+		func(u use) bool { return u.seesOldFiles() && u.does(enters, starts) },
 		"tests the old files, so a bad change would pass",
 		"set check_in_place (--check-in-place), which puts the new files in place for the check",
 	},
 	{
-		func(u use) bool { return u.seesOldFiles() && u.does(runs) },
+		func(u use) bool { return u.seesOldFiles() && u.does(creates, runs) },
 		"may test the old files, so a bad change would pass",
 		"mount the new files: CALL --rm --user 0 -v $SYNCAGENT_STAGED:DIR:ro IMAGE COMMAND",
 	},
 	{
-		func(u use) bool { return u.staged && u.namesStaged && u.does(runs) && !u.asRoot },
+		func(u use) bool { return u.staged && u.namesStaged && u.does(creates, runs) && !u.asRoot },
 		"may find no files and pass a bad change, because only the mirror's user can read $SYNCAGENT_STAGED",
 		"run the container as root: CALL --rm --user 0 -v $SYNCAGENT_STAGED:DIR:ro IMAGE COMMAND",
 	},
 	{
-		func(u use) bool { return u.forbidden() && !u.does(starts) },
+		func(u use) bool { return u.forbidden() && u.does(enters, visits, runs) },
 		"fails under the confinement of syncagent's units",
 		"in a mirror or template service, use: systemd-run -q --wait --pipe --collect CALL ...",
 	},
