@@ -165,7 +165,8 @@ func (l *eventLine) write(b []byte) error {
 // keepAlive shows that the watch is there while nothing happens. It calls dead when nobody takes that any more.
 func (l *eventLine) keepAlive(ctx context.Context, dead func()) {
 	sign := "" // the header is enough at first
-	for delay := firstSignOfLife; pause.For(ctx, delay); delay = pause.ToBeat(signOfLife) {
+	// All watches share one wake-up, but only after one full wait: the output of a short watch has no blanks.
+	for delay, early := firstSignOfLife, true; pause.For(ctx, delay); early = false {
 		if l.events {
 			sign = ":\n\n"
 		}
@@ -174,6 +175,10 @@ func (l *eventLine) keepAlive(ctx context.Context, dead func()) {
 			return
 		}
 		sign = " " // may stand before the next line of JSON
+		delay = pause.ToBeat(signOfLife)
+		if early {
+			delay = signOfLife
+		}
 	}
 }
 

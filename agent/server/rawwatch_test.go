@@ -186,3 +186,17 @@ func TestQuietWatchShowsThatItLives(t *testing.T) {
 		}
 	})
 }
+
+func TestShortWatchHasNoBlanks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		time.Sleep(signOfLife / 2) // so that a shared wake-up falls into the watch
+		w := httptest.NewRecorder()
+		l := &eventLine{w: w}
+		ctx, cancel := context.WithTimeout(t.Context(), signOfLife)
+		defer cancel()
+		l.keepAlive(ctx, cancel)
+		if w.Body.Len() > 0 {
+			t.Errorf("got %q", w.Body)
+		}
+	})
+}
