@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"syncagent/internal/children"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/stall"
 
 	"golang.org/x/sys/unix"
-	"syncagent/internal/lazyregexp"
 )
 
 const (
