@@ -91,6 +91,7 @@ func (c *census) findShift(gone []string) (*shift, error) {
 
 // matched counts the paths that are gone, and that one shift finds in the input.
 type matched struct {
+	inputs int // the names of the input that fit
 	names  int // found under their own name
 	moved  int // those, and all others of a vanished directory that is found: a build renames its files, but not its directories
 	copies int // of moved, those whose counterpart in the input is stored already
@@ -152,6 +153,7 @@ type tally map[part]matched
 
 func (t tally) add(p part, sameName, stored bool) {
 	m := t[p]
+	m.inputs++
 	if sameName {
 		m.names++
 	}
@@ -161,11 +163,15 @@ func (t tally) add(p part, sameName, stored bool) {
 	t[p] = m
 }
 
-// byShift adds up the parts of each shift. A vanished directory has moved as a whole.
+// byShift adds up the parts of each shift. A vanished directory has moved as a whole. But a deeper directory that is stored already
+// may only share its name, as docs/img/ does with img/, so it accounts for no more files than it has.
 func (t tally) byShift(vanished map[string]int) map[shift]matched {
 	sums := map[shift]matched{}
 	for p, m := range t {
 		moved := max(m.names, vanished[p.top])
+		if m.copies > 0 {
+			moved = min(moved, m.inputs)
+		}
 		sum := sums[p.shift]
 		sum.names += m.names
 		sum.moved += moved

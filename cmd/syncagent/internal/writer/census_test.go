@@ -10,6 +10,7 @@ func TestFindShift(t *testing.T) {
 		name, stored, input string
 		want                shift
 	}{
+		{"a stored namesake of a removed directory", "index img/a img/b img/c img/d docs/img/logo", "index docs/img/logo", shift{}},
 		{"too high", "a b", "README s/a s/b", shift{dir: "s", added: true}},
 		{"two too high", "a d/b", "r/s/a r/s/d/b", shift{dir: "r/s", added: true}},
 		{"too low", "s/a s/b c", "a b", shift{dir: "s"}},
@@ -23,7 +24,7 @@ func TestFindShift(t *testing.T) {
 		{"a small directory goes", "a b js/1 js/2", "a b lib/js/3", shift{}},
 		{"its namesake is large", "js/1 js/2 s/js/3 s/js/4 s/js/5 s/js/6", "s/js/3 s/js/4 s/js/5 s/js/6", shift{}},
 		{"a moved name counts once", "a b js/1 js/2", "s/js/1 s/js/2", shift{}},
-		{"a language goes", "a b img/fr/x fr/a fr/b fr/c", "a b img/fr/x", shift{dir: "fr", twice: true, several: true}},
+		{"a language goes", "a b img/fr/x fr/a fr/b fr/c", "a b img/fr/x", shift{dir: "fr", twice: true}},
 		{"a short prefix", "s/a s/b t/c t/d u/e", "a b new", shift{dir: "s"}},
 		{"a short prefix and equal sites", "s/a s/b t/a t/b", "a b a b", shift{dir: "s", several: true}},
 		{"a short prefix keeps nothing", "k s/a s/b t/c t/d", "k a b", shift{}},
