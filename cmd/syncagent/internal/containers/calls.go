@@ -32,7 +32,7 @@ var (
 
 // call is a place where a text calls a container engine.
 type call struct {
-	engine, verb string // from the lists above, so they hold no secret
+	engine, verb string // such as "docker compose" and "exec": from the lists above, so they hold no secret
 	asRoot       bool   // the container's user is root or the caller
 	delegated    bool   // systemd or another host does the work, so the caller's confinement does not apply
 }
@@ -72,7 +72,9 @@ func callsAmong(words []string) (found []call) {
 		}
 		isOption := engine != "" && (strings.HasPrefix(word, "-") || strings.HasPrefix(words[i-1], "-"))
 		switch {
-		case isOption, slices.Contains(nouns, word):
+		case engine != "" && slices.Contains(nouns, word):
+			engine += " " + word
+		case isOption:
 		case slices.Contains(engines, path.Base(word)):
 			engine = path.Base(word)
 		default:

@@ -62,6 +62,7 @@ func TestChecks(t *testing.T) {
 		"docker exec -i web check < $SYNCAGENT_STAGED/a":               nil,
 		"docker run --user 0 -v /srv/web:/conf web nginx -t":           {mount},
 		"docker run" + staged:                                          {root},
+		"docker compose -f a.yaml run" + staged:                        {root + ": docker compose run"},
 		"docker run -u 101:0" + staged:                                 {root},
 		"docker run -u rooted" + staged:                                {root},
 		"sudo -u root docker run" + staged:                             {root},
