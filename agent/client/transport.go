@@ -72,13 +72,17 @@ func (t Target) newTLSPool(host string, first *tls.Config) *tlsPool {
 }
 
 func (p *tlsPool) RoundTrip(r *http.Request) (*http.Response, error) {
-	return p.transport.Load().RoundTrip(r)
+	return p.transport.Load().RoundTrip(r) //nolint:staticcheck // see newTransport
 }
 
-func (p *tlsPool) CloseIdleConnections() { p.transport.Load().CloseIdleConnections() }
+func (p *tlsPool) CloseIdleConnections() {
+	p.transport.Load().CloseIdleConnections() //nolint:staticcheck // see newTransport
+}
 
 // reconnect makes later calls use a new connection. Running calls, such as a watch, keep theirs, which closes after its idle timeout.
-func (p *tlsPool) reconnect() { p.transport.Swap(p.newTransport()).CloseIdleConnections() }
+func (p *tlsPool) reconnect() {
+	p.transport.Swap(p.newTransport()).CloseIdleConnections() //nolint:staticcheck // see newTransport
+}
 
 // newTransport speaks HTTP/2 over TLS. Each connection reads the authorities again, and takes the last good ones if that fails.
 //

@@ -73,7 +73,7 @@ func (j *Job) repeatIfTripped(ctx context.Context, view sandbox.Spec, stage stag
 		return second, err
 	}
 	if err != nil || second.Exit == sandbox.ExitFailed {
-		return stage.withAdvice(first), nil
+		return stage.withAdvice(first), nil //nolint:nilerr // the first run has judged the change
 	}
 	return second, nil
 }
