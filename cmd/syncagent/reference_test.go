@@ -90,7 +90,7 @@ func TestCodesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, list, _ := strings.Cut(string(text), "Commands have these as well:")
+	_, list, _ := strings.Cut(string(text), "<!-- A test holds this list to the program. -->")
 	files, err := filepath.Glob("internal/*/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
