@@ -380,7 +380,7 @@ func TestDiffAndRolloutOnlyWarnOfTheWrongDepth(t *testing.T) {
 		deploy := d.deploy(values{"a": "1", "b": "2"}, "/app/site", "--wait all --for triggered")
 		d.ann.run(deploy...)
 		dir := deploy[1]
-		const warning = "warning: .*another depth.*the prefix /app/site"
+		const warning = "warning: .*stored further down.*the prefix /app/site"
 		d.want(d.ann.try("import", dir, "/app", "--delete", "--diff"), cli.ExitOK, warning)
 		d.want(d.ann.try("rollout", "start", "/app", "--from", dir, "--delete"), cli.ExitOK, warning)
 	})
