@@ -76,7 +76,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 	}
 	if target == "" {
 		i.dir = dir
-		err = files.Read(take)
+		err = i.readAll(files.Read, take)
 	} else {
 		for at := range have {
 			if strings.HasPrefix(at, target+"/") {

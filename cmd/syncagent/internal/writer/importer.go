@@ -121,7 +121,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 		err = i.checkDirectory(ctx, in)
 	}
 	if err == nil {
-		err = in.Read(func(v *convert.Value) error { return i.take(ctx, v) })
+		err = i.readAll(in.Read, func(v *convert.Value) error { return i.take(ctx, v) })
 	}
 	if err == nil {
 		err = i.compareBatch(ctx)
@@ -153,7 +153,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	}
 	i.bar.Step()
 	name := strings.TrimPrefix(v.Name, "/")
-	i.kubelet.others = i.kubelet.others || kubeletDir(name) == ""
+	i.kubelet.others = i.kubelet.others || kubeletDir(name+"/") == ""
 	if selected, remark := i.selects(ctx, v); !selected {
 		if remark != "" {
 			i.remarks[remark] = append(i.remarks[remark], name)

@@ -35,6 +35,8 @@ type kubeletCopies struct {
 	taken   map[string]bool // the directories that no pattern asks for; true: the store has it, so it is still imported
 	leftOut unwritten       // the contents of the copies in an archive
 	others  bool            // the input has a file outside of these directories
+	early   []convert.Value // what an archive has left out before the first such file; the contents are in leftOut
+	alone   bool            // the input has ended without such a file, so nothing is a copy
 }
 
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
@@ -70,13 +72,20 @@ func (i *Importer) leavesOutCopy(ctx context.Context, v *convert.Value) bool {
 	if dir == "" || v.File == 0 || (i.kubelet.asked != nil && i.kubelet.asked.Takes(v.Name)) {
 		return false
 	}
-	i.kubelet.taken[dir] = i.has(ctx, dir)
+	i.kubelet.taken[dir] = i.kubelet.alone || i.has(ctx, dir)
 	return !i.kubelet.taken[dir]
 }
 
 // keepCopy remembers the content of a file that is not selected, if it is a copy in an archive. tar -h stores the content under the
 // first of the three names that it meets, and the others as hard links.
 func (i *Importer) keepCopy(v *convert.Value) error {
+	if i.stream && !i.kubelet.others {
+		again := *v
+		if v.Content != nil {
+			again.Content, again.Link = nil, v.Name
+		}
+		i.kubelet.early = append(i.kubelet.early, again)
+	}
 	if !i.stream || v.Content == nil || kubeletDir(v.Name) == "" {
 		return nil
 	}
@@ -84,17 +93,29 @@ func (i *Importer) keepCopy(v *convert.Value) error {
 	return err
 }
 
+// readAll passes the values of an input to take. If all were left out as copies, as in the output of tar -ch VOLUME/..data, they are the
+// only files, and it passes them again.
+func (i *Importer) readAll(read func(func(*convert.Value) error) error, take func(*convert.Value) error) error {
+	err := read(take)
+	if err != nil || i.kubelet.others || !i.empty || i.report.Skipped > 0 {
+		return err
+	}
+	i.kubelet.alone = true
+	clear(i.remarks)
+	if !i.stream {
+		return read(take)
+	}
+	for _, v := range i.kubelet.early {
+		if err := take(&v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // warnOfCopies says how to remove the copies that the store has of the input's volumes, including those of earlier renewals.
 func (i *Importer) warnOfCopies(ctx context.Context) {
-	if len(i.kubelet.taken) == 0 {
-		return
-	}
-	if !i.kubelet.others { // then the stored files are no copies, and nobody must be told to remove them
-		if i.empty {
-			i.bar.Clear()
-			i.env.Warn("nothing was imported, because all files of the input are in the kubelet's directories, such as %s", kubeletData)
-			i.env.Hint("import VOLUME/..data, or the output of `tar -cC VOLUME/..data .`")
-		}
+	if len(i.kubelet.taken) == 0 || !i.kubelet.others { // nobody must be told to remove the only files
 		return
 	}
 	volumes := map[string]bool{}
