@@ -62,6 +62,7 @@ type Importer struct {
 
 	intent    intent    // only with --wait
 	unwritten unwritten // only with --diff
+	uncounted error     // the last reason why has could not tell
 	sheltered bool      // a value came from a private place, so those that --diff shows as deleted may have, too
 }
 
@@ -201,11 +202,16 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool
 	return v.Remark == "", v.Remark
 }
 
-// has reports whether the store has something at or below a name.
+// has reports whether the store has something at or below a name. If it cannot tell, it reports false, and --delete keeps what is there.
 func (i *Importer) has(ctx context.Context, name string) bool {
 	has, asked := i.tools[name]
 	if !asked {
-		r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.Count, &apiv1.CountRequest{Prefix: record.Join(i.prefix, name)})
+		path := record.Join(i.prefix, name)
+		r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.Count, &apiv1.CountRequest{Prefix: path})
+		if err != nil {
+			i.skipped = append(i.skipped, path)
+			i.uncounted = err
+		}
 		has = err == nil && r.GetCount() > 0
 		i.tools[name] = has
 	}

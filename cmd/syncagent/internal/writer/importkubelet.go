@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -130,8 +131,9 @@ func (i *Importer) warnOfCopies(ctx context.Context) {
 		return nil
 	})
 	i.bar.Clear()
-	if err != nil {
+	if err := cmp.Or(err, i.uncounted); err != nil {
 		i.env.Warn("cannot tell whether %s has the kubelet's copies from an earlier import: %v", i.prefix, api.ErrorOf(err))
+		i.env.Hint("if an application reads a stored ..data, add --include '**' --include ..data, or it may not be updated")
 		return
 	}
 	if len(stored) == 0 {
