@@ -66,7 +66,8 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions,
 		return err
 	}
 	// A delete that hides only surplus needs no decision: both become void here, and keepHistory keeps them together.
-	onlyCurrent := o.routine(p) && (o.keep || e.undeleted.count == 0)
+	// A lost value does not fall back to surplus with --drop, so a preview must not show that either.
+	onlyCurrent := o.routine(p) && (o.keep || e.undeleted.count+e.lost.older == 0)
 	if onlyCurrent && !slices.ContainsFunc(current, lines.isSurplus) {
 		return nil
 	}
