@@ -11,7 +11,7 @@ const (
 	triggered = " --wait all --for triggered"
 	badSite   = "syncagent put /config/web/site.conf 'server { lissten 8080; }'" + triggered
 	localSite = "localhost:8080"
-	noWarning = "syncagent config check >said 2>&1; ! grep containers.md said"
+	noWarning = "syncagent doctor >said 2>&1; ! grep containers.md said" // config check does not read services
 )
 
 func goodSite(answer string) string {
@@ -104,8 +104,8 @@ func TestContainersDocker(t *testing.T) {
 		example{begins: "web1$ syncagent put"},
 	)
 	web := r.host("web1")
-	web.must(noWarning)
 	web.changeSite(localSite)
+	web.soon(noWarning) // doctor fails until the refused site is repaired
 	r.recipe("Reload with a signal", example{begins: "docker exec", on: "web1"})
 	web.must("systemctl restart docker")
 	web.gets("repaired", localSite)
