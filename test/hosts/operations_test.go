@@ -19,7 +19,10 @@ func TestOperations(t *testing.T) {
 	}, example{begins: "web2$ systemctl stop syncagent"})
 	r.read("docs/monitoring.md",
 		example{begins: "scrape_configs", except: "it is a configuration of Prometheus"},
-		example{begins: "journalctl -u syncagent", on: "web2", then: "web2: journalctl -u syncagent-mirror@nginx | grep 'the check refused'"},
+		example{ // journalctl succeeds even if there is no such unit
+			begins: "journalctl -u syncagent", on: "web2", with: map[string]string{"journalctl": "journalctl >>logs"},
+			before: "web2: journalctl --sync", then: "web2: grep 'the check refused' logs && ! grep 'No entries' logs",
+		},
 		example{begins: "web1$ curl"},
 	)
 	r.host("web1").must("sed -i 's/ http: 127.0.0.1:7425/ http: 0.0.0.0:7425/' /etc/syncagent/syncagent.yaml; systemctl restart syncagent")
