@@ -114,7 +114,7 @@ func (i *Importer) readAll(read func(func(*convert.Value) error) error, take fun
 	return nil
 }
 
-// warnOfCopies says how to remove the copies that the store has of the input's volumes, including those of earlier renewals.
+// warnOfCopies warns if earlier imports have stored the kubelet's copies, and prints the commands that remove them.
 func (i *Importer) warnOfCopies(ctx context.Context) {
 	if len(i.kubelet.taken) == 0 || !i.kubelet.others { // nobody must be told to remove the only files
 		return
