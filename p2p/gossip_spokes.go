@@ -18,14 +18,17 @@ const meshForms = 2 * time.Second
 // other neighbours. They would wait for the next sync.
 //
 // So a host with few connections tells its peers how many it has. To a peer with at least twice as many it is a *spoke*, and gets every message.
+// Blocks that reach the hub by a sync are not gossiped, so it sends its spokes a hint for those.
 //
 // Its goroutine is run, which owns its state and session.toldFew.
 type spokes struct {
 	sessions *sessionTable
 	loaded   func() bool // see Node.isLoaded; all hosts then have few connections, and the bootstrap hosts have enough to do
+	pulled   func() bool // see syncer.takePulled
 	gossip   *pubsub.PubSub
 
-	fed map[peer.ID]bool // the direct peers of gossip
+	fed     map[peer.ID]bool // the direct peers of gossip
+	pulling bool             // syncs brought blocks in the last round of run
 }
 
 func (sp *spokes) run(ctx context.Context) {
@@ -33,6 +36,7 @@ func (sp *spokes) run(ctx context.Context) {
 		members := sp.sessions.sorted()
 		sp.tellIfFew(members)
 		sp.feed(members)
+		sp.hintAfterSyncs(members)
 	}
 }
 
@@ -78,6 +82,23 @@ func (sp *spokes) feed(members []*session) {
 			sp.fed[s.id] = true
 			_ = sp.gossip.AddDirectPeer(peer.AddrInfo{ID: s.id})
 			s.hintSignal.Notify() // for what it has missed
+		}
+	}
+}
+
+// hintAfterSyncs sends our digest to the members that may have no other source for the blocks that syncs have brought. hintSome would
+// miss some of them, and hintAll comes too late for G11. It waits for a round without such blocks, because at the end of a partition
+// many shops deliver theirs, and each hint costs a sync with every spoke.
+func (sp *spokes) hintAfterSyncs(members []*session) {
+	wasPulling := sp.pulling
+	sp.pulling = sp.pulled()
+	if !wasPulling || sp.pulling || sp.loaded() {
+		return
+	}
+	smallHub := len(members) < meshMost // it has no spokes, because its mesh has room for all
+	for _, s := range members {
+		if smallHub || s.isSpoke(len(members)) {
+			s.hintSignal.Notify()
 		}
 	}
 }

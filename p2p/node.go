@@ -308,7 +308,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	})
 	n.gate.open()
 
-	spokes := &spokes{sessions: n.sessions, loaded: n.isLoaded, gossip: gossip, fed: map[peer.ID]bool{}}
+	spokes := &spokes{sessions: n.sessions, loaded: n.isLoaded, pulled: n.syncer.takePulled, gossip: gossip, fed: map[peer.ID]bool{}}
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){

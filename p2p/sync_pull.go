@@ -239,6 +239,7 @@ func (sy *syncer) noteStored(ctx context.Context, s *session, d delivery, r *syn
 	r.early += got.Early
 	r.loose += d.loose
 	if got.New > 0 {
+		sy.pulled.Store(true)
 		r.early = 0
 		r.loose = 0
 	}

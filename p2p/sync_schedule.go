@@ -61,6 +61,7 @@ type syncer struct {
 	futile  futileSyncs
 	wake    pause.Signal                        // a session may need a sync
 	changed atomic.Int64                        // uptime when the replica got its last block
+	pulled  atomic.Bool                         // a sync has brought a block since takePulled
 	ended   atomic.Pointer[time.Time]           // the last sync; nil: there was none
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
@@ -374,6 +375,9 @@ func (sy *syncer) noteIngested(s *session, got record.Ingested, road string) {
 	}
 	sy.meter.countIngested(s, got, road)
 }
+
+// takePulled reports whether a sync has brought a new block since the last call.
+func (sy *syncer) takePulled() bool { return sy.pulled.Swap(false) }
 
 // quietFor returns how long the replica has got no block.
 func (sy *syncer) quietFor() time.Duration { return uptime() - time.Duration(sy.changed.Load()) }
