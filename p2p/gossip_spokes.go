@@ -88,16 +88,16 @@ func (sp *spokes) feed(members []*session) {
 
 // hintAfterSyncs sends our digest to the members that may have no other source for the blocks that syncs have brought. hintSome would
 // miss some of them, and hintAll comes too late for G11. It waits for a round without such blocks, because at the end of a partition
-// many shops deliver theirs, and each hint costs a sync with every spoke.
+// many shops deliver theirs, and each hint costs a sync with every spoke. A loaded host leaves them to hintAll.
 func (sp *spokes) hintAfterSyncs(members []*session) {
 	wasPulling := sp.pulling
 	sp.pulling = sp.pulled()
 	if !wasPulling || sp.pulling || sp.loaded() {
 		return
 	}
-	smallHub := len(members) < meshMost // it has no spokes, because its mesh has room for all
+	hintsAll := len(members) < meshMost // such a host has no spokes, but it may be the hub of a small star
 	for _, s := range members {
-		if smallHub || s.isSpoke(len(members)) {
+		if hintsAll || s.isSpoke(len(members)) {
 			s.hintSignal.Notify()
 		}
 	}
