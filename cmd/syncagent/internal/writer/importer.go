@@ -154,7 +154,6 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	}
 	i.bar.Step()
 	name := strings.TrimPrefix(v.Name, "/")
-	i.kubelet.others = i.kubelet.others || kubeletDir(name+"/") == ""
 	if selected, remark := i.selects(ctx, v); !selected {
 		if remark != "" {
 			i.remarks[remark] = append(i.remarks[remark], name)

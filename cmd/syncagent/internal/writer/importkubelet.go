@@ -37,11 +37,14 @@ type kubeletCopies struct {
 	leftOut unwritten       // the contents of the copies in an archive
 	others  bool            // the input has a file outside of these directories
 	early   []convert.Value // what an archive has left out before the first such file; the contents are in leftOut
-	alone   bool            // the input has ended without such a file, so nothing is a copy
+	reached map[string]bool // the volumes; true: one of their directories is imported
+	alone   map[string]bool // the volumes that were left out whole, if the input has ended without others: their files are not copies
 }
 
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
 	k.taken = map[string]bool{}
+	k.reached = map[string]bool{}
+	k.alone = map[string]bool{}
 	naming := slices.DeleteFunc(slices.Clone(include), func(pattern string) bool { return !strings.Contains("/"+pattern, "/..") })
 	if len(naming) > 0 {
 		k.asked, err = filter.New(naming, nil, roots...)
@@ -64,17 +67,29 @@ func kubeletDir(name string) string {
 	return ""
 }
 
+// isAlone reports whether a name is in a directory of the kubelet that has the only files of its volume.
+func (k *kubeletCopies) isAlone(name string) bool {
+	dir := kubeletDir(name + "/") // it may be the link ..data itself
+	return dir != "" && k.alone[path.Dir(dir)]
+}
+
 // leavesOutCopy reports whether a file is left out as a copy of the kubelet. Somebody may read a directory that is stored already.
 func (i *Importer) leavesOutCopy(ctx context.Context, v *convert.Value) bool {
 	dir := kubeletDir(v.Name)
 	if v.LeftOut != nil { // it may be the link ..data itself
 		dir = kubeletDir(v.Name + "/")
 	}
-	if dir == "" || v.File == 0 || (i.kubelet.asked != nil && i.kubelet.asked.Takes(v.Name)) {
+	if dir == "" || v.File == 0 {
 		return false
 	}
-	i.kubelet.taken[dir] = i.kubelet.alone || i.has(ctx, dir)
-	return !i.kubelet.taken[dir]
+	k, volume := &i.kubelet, path.Dir(dir)
+	takes := k.asked != nil && k.asked.Takes(v.Name)
+	if !takes {
+		takes = k.alone[volume] || i.has(ctx, dir)
+		k.taken[dir] = takes
+	}
+	k.reached[volume] = k.reached[volume] || takes
+	return !takes
 }
 
 // keepCopy remembers the content of a file that is not selected, if it is a copy in an archive. tar -h stores the content under the
@@ -94,24 +109,47 @@ func (i *Importer) keepCopy(v *convert.Value) error {
 	return err
 }
 
-// readAll passes the values of an input to take. If all were left out as copies, as in the output of tar -ch VOLUME/..data, they are the
-// only files, and it passes them again.
+// readAll passes the values of an input to take. If it has only the kubelet's directories, as the output of tar -ch VOLUME/..data does,
+// a volume that was left out whole had no copies. Its values are passed again.
 func (i *Importer) readAll(read func(func(*convert.Value) error) error, take func(*convert.Value) error) error {
-	err := read(take)
-	if err != nil || i.kubelet.others || !i.empty || i.report.Skipped > 0 {
+	k := &i.kubelet
+	err := read(func(v *convert.Value) error {
+		k.others = k.others || kubeletDir(strings.TrimPrefix(v.Name, "/")+"/") == ""
+		return take(v)
+	})
+	if err != nil || k.others || !k.noteAlone() {
 		return err
 	}
-	i.kubelet.alone = true
-	clear(i.remarks)
-	if !i.stream {
-		return read(take)
+	i.remarks[kubeletRemark] = slices.DeleteFunc(i.remarks[kubeletRemark], k.isAlone)
+	if len(i.remarks[kubeletRemark]) == 0 {
+		delete(i.remarks, kubeletRemark)
 	}
-	for _, v := range i.kubelet.early {
-		if err := take(&v); err != nil {
+	again := func(v *convert.Value) error {
+		if !k.isAlone(v.Name) {
+			return nil
+		}
+		return take(v)
+	}
+	if !i.stream {
+		return read(again)
+	}
+	for _, v := range k.early {
+		if err := again(&v); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// noteAlone notes the volumes that were left out whole, and reports whether there are any.
+func (k *kubeletCopies) noteAlone() (found bool) {
+	for volume, reached := range k.reached {
+		if !reached {
+			k.alone[volume] = true
+			found = true
+		}
+	}
+	return found
 }
 
 // warnOfCopies warns if earlier imports have stored the kubelet's copies, and prints the commands that remove them.

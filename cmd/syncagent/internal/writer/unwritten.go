@@ -50,6 +50,10 @@ func (k keeper) Write(b []byte) (int, error) {
 
 // linkToUnwritten imports a hard link to one of the contents of an unwritten.
 func (i *Importer) linkToUnwritten(ctx context.Context, path string, v *convert.Value, content *bytes.Buffer) error {
+	if content == nil && v.Link == v.Name { // see keepCopy
+		return i.skip(path, v.Name, fmt.Errorf("an import keeps only %d MiB of the kubelet's directories until it knows that they are not copies; "+
+			"add --include '**' --include '..*'", maxUnwritten>>20))
+	}
 	if content == nil {
 		return i.skip(path, v.Name, fmt.Errorf("an import keeps only %d MiB of unwritten files for hard links, and this is one to %q; "+
 			"tar --hard-dereference stores its content", maxUnwritten>>20, v.Link))
