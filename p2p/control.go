@@ -61,6 +61,7 @@ func (n *Node) control(ctx context.Context, s *session) error {
 		return err
 	}
 	defer done(nil)
+	greeted := time.Now()
 	var held []byte
 	if !s.further && sent.stage == firstsync.Synced { // a new host would drop the records: it does not know the members
 		held = n.addrs.held()
@@ -74,7 +75,7 @@ func (n *Node) control(ctx context.Context, s *session) error {
 		return err
 	}
 	broken := make(chan error, 1)
-	go func() { broken <- n.readControl(s, f) }()
+	go func() { broken <- n.readControl(s, f, greeted) }()
 	defer s.forgetQuestion()
 	defer func() { done(nil); n.meter.penalize(s, <-broken) }()
 
@@ -136,8 +137,14 @@ func (n *Node) sendHint(s *session, f *codec.Conn, sent *told) error {
 	return f.Write(codec.FrameDigest, n.syncer.digestNote(ask).Encode())
 }
 
-// readControl takes the answers on a control stream.
-func (n *Node) readControl(s *session, f *codec.Conn) error {
+// readControl takes the answers on a control stream. greeted is when this host said hello there.
+func (n *Node) readControl(s *session, f *codec.Conn, greeted time.Time) error {
+	if err := f.AwaitHello(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.helloTook = time.Since(greeted)
+	s.mu.Unlock()
 	var last codec.DigestNote
 	for {
 		kind, payload, err := f.Read(0)

@@ -75,8 +75,13 @@ func overLine(t *testing.T) (a, b *agent, l *line) {
 	l = lineTo(t, a)
 	b = start(t, "b", newFake(keys[1], policy), Options{Listen: []string{}, Bootstrap: []string{l.addr}})
 	eventually(t, func() bool {
-		peers := b.node.Peers()
-		return len(peers) == 1 && peers[0].RTT > 0
+		s := b.node.sessions.of(a.self.PeerID())
+		if s == nil {
+			return false
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.rtt > 0
 	}, "they have exchanged a ping")
 	return a, b, l
 }

@@ -102,7 +102,8 @@ func (n *Node) ConnectedPeers() []PeerStatus {
 		p := PeerStatus{Peer: s.key, Alias: rights.Alias(s.key), Member: rights.Member(s.key), Connected: true, LastArriving: s.line.LastArriving()}
 		p.FutileSyncs = n.syncer.futile.of(s.key)
 		s.mu.Lock()
-		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
+		p.RTT = cmp.Or(s.rtt, s.helloTook)
+		p.LastSync, p.Serial, p.Skew = s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest
 		if !p.Equal {
 			if s.mayBeAhead {

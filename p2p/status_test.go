@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/record"
 )
@@ -13,4 +14,17 @@ func TestLag(t *testing.T) {
 	if got := lag(ours, theirs); got != 5 {
 		t.Errorf("lag %d, want 5", got)
 	}
+}
+
+func TestPeerHasARoundTripBeforeItsFirstPing(t *testing.T) {
+	const latency = 20 * time.Millisecond
+	virtualWithLatency(t, latency, func(t *testing.T) {
+		a, b := pair(t, nil)
+		for _, host := range []*agent{a, b} {
+			eventuallyIn(t, 10*latency, func() bool { return host.node.Peers()[0].RTT > 0 }, "the round trip is known")
+			if rtt := host.node.Peers()[0].RTT; rtt < 2*latency || rtt > 3*latency {
+				t.Errorf("the round trip takes %s, want about %s", rtt, 2*latency)
+			}
+		}
+	})
 }
