@@ -30,21 +30,22 @@ const (
 
 const kubeletRemark = "of the kubelet's copies in a Kubernetes volume, which --include would take"
 
-// kubeletCopies is what an import knows about the kubelet's directories in its input.
+// kubeletCopies is what an import knows about the kubelet's directories in its input. A *volume* is the directory above one of them.
 type kubeletCopies struct {
-	asked   *filter.Filter  // the include patterns that name such a directory; nil: there are none
-	taken   map[string]bool // the directories that no pattern asks for; true: the store has it, so it is still imported
-	leftOut unwritten       // the contents of the copies in an archive
-	others  bool            // the input has a file outside of these directories
-	early   []convert.Value // what an archive has left out before the first such file; the contents are in leftOut
-	reached map[string]bool // the volumes; true: one of their directories is imported
-	alone   map[string]bool // the volumes that were left out whole, if the input has ended without others: their files are not copies
+	asked   *filter.Filter    // the include patterns that name such a directory; nil: there are none
+	taken   map[string]bool   // the directories that no pattern asks for; true: it is stored already or alone, so it is imported
+	alone   map[string]bool   // those that have turned out to hold the only files of their volume
+	reached map[string]bool   // the volumes of which a file in such a directory is imported
+	others  map[[16]byte]bool // by hashOf: the directories of the input with a file outside of the kubelet's, at any depth
+	early   []convert.Value   // what an archive has left out of a volume before its first such file
+	leftOut unwritten         // the contents of the copies in an archive
 }
 
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
 	k.taken = map[string]bool{}
-	k.reached = map[string]bool{}
 	k.alone = map[string]bool{}
+	k.reached = map[string]bool{}
+	k.others = map[[16]byte]bool{}
 	naming := slices.DeleteFunc(slices.Clone(include), func(pattern string) bool { return !strings.Contains("/"+pattern, "/..") })
 	if len(naming) > 0 {
 		k.asked, err = filter.New(naming, nil, roots...)
@@ -67,10 +68,31 @@ func kubeletDir(name string) string {
 	return ""
 }
 
-// isAlone reports whether a name is in a directory of the kubelet that has the only files of its volume.
-func (k *kubeletCopies) isAlone(name string) bool {
-	dir := kubeletDir(name + "/") // it may be the link ..data itself
-	return dir != "" && k.alone[path.Dir(dir)]
+// noteName notes that the input has a file, whether or not it is selected.
+func (k *kubeletCopies) noteName(name string) {
+	if len(name) > record.MaxPath || kubeletDir(name+"/") != "" { // the work grows with the square of the length
+		return
+	}
+	for dir := path.Dir(name); !k.others[hashOf(dir)]; dir = path.Dir(dir) { // the top is its own parent
+		k.others[hashOf(dir)] = true
+	}
+}
+
+// hasOriginals reports whether the input has shown another file in the volume of one of the kubelet's directories.
+func (k *kubeletCopies) hasOriginals(dir string) bool { return k.others[hashOf(path.Dir(dir))] }
+
+// isAlone reports whether a name is in a directory that holds the only files of its volume, or is the link ..data of that volume.
+func (k *kubeletCopies) isAlone(name string) bool { return k.alone[kubeletDir(name+"/")] }
+
+// findAlone marks the directories of volumes that were left out whole, and reports whether there are any.
+func (k *kubeletCopies) findAlone() (found bool) {
+	for dir, taken := range k.taken {
+		if !taken && !k.reached[path.Dir(dir)] && !k.hasOriginals(dir) {
+			k.alone[dir] = true
+			found = true
+		}
+	}
+	return found
 }
 
 // leavesOutCopy reports whether a file is left out as a copy of the kubelet. Somebody may read a directory that is stored already.
@@ -82,20 +104,23 @@ func (i *Importer) leavesOutCopy(ctx context.Context, v *convert.Value) bool {
 	if dir == "" || v.File == 0 {
 		return false
 	}
-	k, volume := &i.kubelet, path.Dir(dir)
+	k := &i.kubelet
 	takes := k.asked != nil && k.asked.Takes(v.Name)
 	if !takes {
-		takes = k.alone[volume] || i.has(ctx, dir)
+		takes = k.alone[dir] || i.has(ctx, dir)
 		k.taken[dir] = takes
 	}
-	k.reached[volume] = k.reached[volume] || takes
+	if takes && v.LeftOut == nil {
+		k.reached[path.Dir(dir)] = true
+	}
 	return !takes
 }
 
 // keepCopy remembers the content of a file that is not selected, if it is a copy in an archive. tar -h stores the content under the
 // first of the three names that it meets, and the others as hard links.
 func (i *Importer) keepCopy(v *convert.Value) error {
-	if i.stream && !i.kubelet.others {
+	dir := kubeletDir(v.Name + "/")
+	if i.stream && dir != "" && !i.kubelet.hasOriginals(dir) {
 		again := *v
 		if v.Content != nil {
 			again.Content, again.Link = nil, v.Name
@@ -109,15 +134,15 @@ func (i *Importer) keepCopy(v *convert.Value) error {
 	return err
 }
 
-// readAll passes the values of an input to take. If it has only the kubelet's directories, as the output of tar -ch VOLUME/..data does,
-// a volume that was left out whole had no copies. Its values are passed again.
+// readAll passes the values of an input to take. If a volume was left out whole and has no other files, as in the output of
+// tar -ch VOLUME/..data, its values were not copies, and it passes them again.
 func (i *Importer) readAll(read func(func(*convert.Value) error) error, take func(*convert.Value) error) error {
 	k := &i.kubelet
 	err := read(func(v *convert.Value) error {
-		k.others = k.others || kubeletDir(strings.TrimPrefix(v.Name, "/")+"/") == ""
+		k.noteName(v.Name)
 		return take(v)
 	})
-	if err != nil || k.others || !k.noteAlone() {
+	if err != nil || !k.findAlone() {
 		return err
 	}
 	i.remarks[kubeletRemark] = slices.DeleteFunc(i.remarks[kubeletRemark], k.isAlone)
@@ -141,25 +166,16 @@ func (i *Importer) readAll(read func(func(*convert.Value) error) error, take fun
 	return nil
 }
 
-// noteAlone notes the volumes that were left out whole, and reports whether there are any.
-func (k *kubeletCopies) noteAlone() (found bool) {
-	for volume, reached := range k.reached {
-		if !reached {
-			k.alone[volume] = true
-			found = true
-		}
-	}
-	return found
-}
-
 // warnOfCopies warns if earlier imports have stored the kubelet's copies, and prints the commands that remove them.
 func (i *Importer) warnOfCopies(ctx context.Context) {
-	if len(i.kubelet.taken) == 0 || !i.kubelet.others { // nobody must be told to remove the only files
-		return
-	}
 	volumes := map[string]bool{}
 	for dir := range i.kubelet.taken {
-		volumes[path.Dir(dir)] = true
+		if i.kubelet.hasOriginals(dir) { // nobody must be told to remove the only files
+			volumes[path.Dir(dir)] = true
+		}
+	}
+	if len(volumes) == 0 {
+		return
 	}
 	stored := map[string]bool{}
 	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(e *apiv1.Entry) error {

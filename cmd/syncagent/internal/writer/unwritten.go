@@ -50,7 +50,7 @@ func (k keeper) Write(b []byte) (int, error) {
 
 // linkToUnwritten imports a hard link to one of the contents of an unwritten.
 func (i *Importer) linkToUnwritten(ctx context.Context, path string, v *convert.Value, content *bytes.Buffer) error {
-	if content == nil && v.Link == v.Name { // see keepCopy
+	if content == nil && i.kubelet.isAlone(v.Name) {
 		return i.skip(path, v.Name, fmt.Errorf("an import keeps only %d MiB of the kubelet's directories until it knows that they are not copies; "+
 			"add --include '**' --include '..*'", maxUnwritten>>20))
 	}
