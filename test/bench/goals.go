@@ -44,13 +44,13 @@ var goals = []goal{
 	{"deploys sync", 2, "additions sync"},
 }
 
-// floor returns the measured bound of a figure whose goal lies beyond it on two cores. README.md explains each.
+// floor returns the measured bound of a figure whose goal lies near or beyond it on two cores. README.md explains each.
 func (r results) floor(figure string) string {
 	switch figure {
 	case "memory 100000":
 		return r.show("MB", "memory 0") + " for an empty agent"
 	case "year sync":
-		return "about 12 s without checking any signature"
+		return "about three fifths of it without checking any signature"
 	}
 	return ""
 }

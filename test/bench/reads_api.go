@@ -78,7 +78,7 @@ func (w readWay) measure(dir string) (rate, cpu float64, err error) {
 func (w readWay) figure() figure {
 	f := figure{name: "read by 16 callers: " + w.name, goal: w.goal, unit: "/s"}
 	if w.goal != "" {
-		f.floor = "the row of the bare handler, about 19k on two cores"
+		f.floor = "the row of the bare handler"
 	}
 	f.measure = func(dir string) (float64, string, error) {
 		rate, cpu, err := w.measure(dir)
