@@ -19,7 +19,7 @@ import (
 	"syncagent/internal/progress"
 )
 
-// newFleet starts agents web0, web1, ... that know each other; change may set them up before.
+// newFleet starts agents web0, web1, ... that know each other and have had their first sync; change may set them up before.
 func newFleet(t *testing.T, count int, lines []string, change func(i int, c *agent.Config)) []*testAgent {
 	t.Helper()
 	n := agenttest.Genesis()
@@ -52,6 +52,7 @@ func newFleet(t *testing.T, count int, lines []string, change func(i int, c *age
 			}
 			return connected == count-1
 		})
+		eventually(t, "all have had their first sync", func() bool { return !a.status().GetNotSynced() })
 	}
 	return agents
 }
