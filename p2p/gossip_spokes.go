@@ -88,7 +88,7 @@ func (sp *spokes) feed(members []*session) {
 
 // hintAfterSyncs sends our digest to the members that may have no other source for the blocks that syncs have brought. hintSome would
 // miss some of them, and hintAll comes too late for G11. It waits for a round without such blocks, because at the end of a partition
-// many shops deliver theirs, and each hint costs a sync with every spoke. A loaded host leaves them to hintAll.
+// many shops deliver theirs, and each hint costs a sync with every spoke. A loaded host relies on hintAll alone.
 func (sp *spokes) hintAfterSyncs(members []*session) {
 	wasPulling := sp.pulling
 	sp.pulling = sp.pulled()

@@ -30,12 +30,12 @@ const (
 
 const kubeletRemark = "of the kubelet's copies in a Kubernetes volume, which --include would take"
 
-// kubeletCopies is what an import knows about the kubelet's directories in its input. A *volume* is the directory above one of them.
+// kubeletCopies tracks the kubelet's directories in the input of an import. The parent of such a directory is called its volume.
 type kubeletCopies struct {
 	asked   *filter.Filter    // the include patterns that name such a directory; nil: there are none
 	taken   map[string]bool   // the directories that no pattern asks for; true: it is stored already or alone, so it is imported
-	alone   map[string]bool   // those that have turned out to hold the only files of their volume
-	reached map[string]bool   // the volumes of which a file in such a directory is imported
+	alone   map[string]bool   // the directories that hold the only files of their volume
+	reached map[string]bool   // the volumes that have a file imported from one of the kubelet's directories
 	others  map[[16]byte]bool // by hashOf: the directories of the input with a file outside of the kubelet's, at any depth
 	early   []convert.Value   // what an archive has left out of a volume before its first such file
 	leftOut unwritten         // the contents of the copies in an archive
@@ -68,9 +68,10 @@ func kubeletDir(name string) string {
 	return ""
 }
 
-// noteName notes that the input has a file, whether or not it is selected.
+// noteName marks all directories above a file in others, whether or not the file is selected. It ignores a name that is too long to
+// be stored, because the work grows with the square of the length.
 func (k *kubeletCopies) noteName(name string) {
-	if len(name) > record.MaxPath || kubeletDir(name+"/") != "" { // the work grows with the square of the length
+	if len(name) > record.MaxPath || kubeletDir(name+"/") != "" {
 		return
 	}
 	for dir := path.Dir(name); !k.others[hashOf(dir)]; dir = path.Dir(dir) { // the top is its own parent
