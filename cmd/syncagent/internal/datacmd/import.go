@@ -45,8 +45,8 @@ and reported, and the exit code is 8. So are symbolic links in DIR without --fol
 
 --include and --exclude select files by patterns, as in syncagent mirror. Version control such
 as .git and temporary files of common tools are left out unless --include names them or PREFIX
-has them already. So are ..data and the dated directories of a Kubernetes Secret or ConfigMap
-volume. Import such a volume as VOLUME/..data, or with --follow-links.
+has them already. So are the copies in ..data and the dated directories of a Kubernetes Secret or
+ConfigMap volume. Import such a volume as VOLUME/..data, or with --follow-links.
 
 --delete also deletes the paths below PREFIX that are not in DIR. It keeps the paths of files
 that could not be read or stored. It writes nothing if PREFIX has other paths that this host may

@@ -30,7 +30,7 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 	ahead := &census{prefix: i.prefix, stored: maps.Clone(i.census.stored)}
 	defer ahead.names.Close()
 	var skipped []string
-	err := i.readAll(in.Names, func(v *convert.Value) error {
+	err := in.Names(func(v *convert.Value) error {
 		path := record.Join(i.prefix, v.Name)
 		selected, _ := i.selects(ctx, v)
 		switch {

@@ -58,7 +58,7 @@ type Importer struct {
 	tools   map[string]bool     // whether the store has something below a name as tools give it to their own files
 	skipped []string            // paths that were left out; --delete keeps everything at and below them
 	links   int                 // of them, symbolic links
-	remarks map[string][]string // what was left out because nobody misses it
+	remarks map[string]remarked // what was left out because nobody misses it
 
 	intent    intent    // only with --wait
 	unwritten unwritten // only with --diff
@@ -88,7 +88,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	w.DryRun = o.DryRun
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
-		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
+		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet,
 	}
 	return i, nil
@@ -98,6 +98,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 func (i *Importer) Close() {
 	i.census.names.Close()
 	i.intent.values.Close()
+	i.kubelet.names.all.Close()
 }
 
 // Copy imports all values of an input.
@@ -153,14 +154,10 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return err
 	}
 	i.bar.Step()
-	name := strings.TrimPrefix(v.Name, "/")
 	if selected, remark := i.selects(ctx, v); !selected {
-		if remark != "" {
-			i.remarks[remark] = append(i.remarks[remark], name)
-		}
-		return i.keepCopy(v)
+		return i.passOver(v, remark)
 	}
-	path := record.Join(i.prefix, name)
+	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
 	if i.leavesToMirror(v, path) {
 		i.skipped = append(i.skipped, path)
 		return nil
@@ -305,10 +302,21 @@ func (i *Importer) Finish(err error) error {
 	return api.Errorf("partly", "left out %s", api.Counted(r.Skipped, "file")).WithHint("%s", hint)
 }
 
+// remarked counts the files that were left out for one reason.
+type remarked struct {
+	first string
+	count int
+}
+
+func (i *Importer) addRemark(remark, name string) {
+	r := i.remarks[remark]
+	i.remarks[remark] = remarked{first: cmp.Or(r.first, name), count: r.count + 1}
+}
+
 // noteRemarks says what was left out because nobody misses it.
 func (i *Importer) noteRemarks() {
-	for remark, names := range i.remarks {
-		i.env.Note("left out %d %s, first %s", len(names), remark, names[0])
+	for remark, r := range i.remarks {
+		i.env.Note("left out %d %s, first %s", r.count, remark, r.first)
 	}
 }
 

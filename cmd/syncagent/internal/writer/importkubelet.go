@@ -1,25 +1,29 @@
 package writer
 
 import (
-	"cmp"
+	"bytes"
 	"context"
-	"io"
+	"fmt"
+	"iter"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
-	"syncagent/internal/shell"
 )
 
 // A Secret or ConfigMap volume of Kubernetes shows each file three times: tls.key links to ..data/tls.key, and ..data links to a dated
 // directory. The copies would not get the stored mode of tls.key, and each renewal would leave another, so an import leaves them out.
 // Their names are not among those of filter.LeftOut, because a mirror that publishes follows no links, and has only these files.
+//
+// VOLUME/..data/NAME, and all below it, is a copy if the input has VOLUME/NAME, which is called its original. Other files there are
+// imported. So are copies if the store has their directory already, since an application may read it.
 
 // Patterns for the directories of the kubelet.
 const (
@@ -30,22 +34,60 @@ const (
 
 const kubeletRemark = "of the kubelet's copies in a Kubernetes volume, which --include would take"
 
-// kubeletCopies tracks the kubelet's directories in the input of an import. The parent of such a directory is called its volume.
+func isKubeletDated(dir string) bool {
+	dated, _ := path.Match(kubeletDated, path.Base(dir)) // the pattern is valid
+	return dated
+}
+
+func isKubeletName(name string) bool {
+	return name == kubeletData || name == kubeletNext || isKubeletDated(name)
+}
+
+// kubeletEntry is a name directly in one of the kubelet's directories. Without a name, it is that directory or the link to it.
+type kubeletEntry struct{ dir, name string }
+
+// kubeletEntryOf returns the entry that a relative name is at or below. Its dir is empty if there is none.
+func kubeletEntryOf(name string) kubeletEntry {
+	for dir, rest := range splits(name + "/") {
+		if isKubeletName(path.Base(dir)) {
+			first, _, _ := strings.Cut(rest, "/")
+			return kubeletEntry{dir, first}
+		}
+	}
+	return kubeletEntry{}
+}
+
+func (e kubeletEntry) path() string   { return path.Join(e.dir, e.name) }
+func (e kubeletEntry) volume() string { return path.Dir(e.dir) }
+
+// kubeletCopies tracks the kubelet's directories in the input of an import.
 type kubeletCopies struct {
-	asked   *filter.Filter    // the include patterns that name such a directory; nil: there are none
-	taken   map[string]bool   // the directories that no pattern asks for; true: it is stored already or alone, so it is imported
-	alone   map[string]bool   // the directories that hold the only files of their volume
-	reached map[string]bool   // the volumes that have a file imported from one of the kubelet's directories
-	others  map[[16]byte]bool // by hashOf: the directories of the input with a file outside of the kubelet's, at any depth
-	early   []convert.Value   // what an archive has left out of a volume before its first such file
-	leftOut unwritten         // the contents of the copies in an archive
+	asked   *filter.Filter         // the include patterns that name such a directory; nil: there are none
+	dirs    map[string]*kubeletDir // by name; those with a selected file that no pattern asks for
+	names   streamNames            // of a stream
+	leftOut unwritten              // the contents that an archive has in such directories, unless they were imported at once
+	later   []postponed            // in the order of the input
+	ended   bool                   // the input has been read, so nothing is postponed any more
+	volumes map[string]bool        // those with a copy in dirs; known when the input has ended
+}
+
+// kubeletDir is one of the kubelet's directories.
+type kubeletDir struct {
+	selected map[string]bool // the names that the input has in it
+	stored   map[string]bool // the names that the store had in it
+	updated  *bool           // caches the result of updatesCopies
+}
+
+// postponed is a value that can be judged only at the end of the input.
+type postponed struct {
+	convert.Value
+	kept    bool          // content stands for Content or Link
+	content *bytes.Buffer // nil: there was no room for it
 }
 
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
-	k.taken = map[string]bool{}
-	k.alone = map[string]bool{}
-	k.reached = map[string]bool{}
-	k.others = map[[16]byte]bool{}
+	k.dirs = map[string]*kubeletDir{}
+	k.volumes = map[string]bool{}
 	naming := slices.DeleteFunc(slices.Clone(include), func(pattern string) bool { return !strings.Contains("/"+pattern, "/..") })
 	if len(naming) > 0 {
 		k.asked, err = filter.New(naming, nil, roots...)
@@ -53,169 +95,195 @@ func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err e
 	return k, err
 }
 
-func isKubeletDated(dir string) bool {
-	dated, _ := path.Match(kubeletDated, path.Base(dir)) // the pattern is valid
-	return dated
+// inputHas reports whether the input has a name in a volume or in one of its kubelet's directories, selected or not. A stream must have
+// ended.
+func (i *Importer) inputHas(name string) bool {
+	if i.stream {
+		return i.kubelet.names.has(name)
+	}
+	_, err := os.Lstat(filepath.Join(i.dir, name))
+	return err == nil
 }
 
-// kubeletDir returns the first directory of the kubelet above a relative name, or "".
-func kubeletDir(name string) string {
-	for dir := range splits(name) {
-		if base := path.Base(dir); base == kubeletData || base == kubeletNext || isKubeletDated(dir) {
-			return dir
-		}
-	}
-	return ""
+// isCopy reports whether the input has the original of an entry.
+func (i *Importer) isCopy(e kubeletEntry) bool {
+	return !isKubeletName(e.name) && i.inputHas(path.Join(e.volume(), e.name))
 }
 
-// noteName marks all directories above a file in others, whether or not the file is selected. It ignores a name that is too long to
-// be stored, because the work grows with the square of the length.
-func (k *kubeletCopies) noteName(name string) {
-	if len(name) > record.MaxPath || kubeletDir(name+"/") != "" {
-		return
+// updatesCopies reports whether a directory is stored already. Files without an original do not count while the input has them, or
+// repeating an import would add the copies beside them.
+func (i *Importer) updatesCopies(dir string) bool {
+	d := i.kubelet.dirs[dir]
+	if d.updated == nil {
+		d.updated = new(slices.ContainsFunc(slices.Collect(maps.Keys(d.stored)), func(name string) bool {
+			e := kubeletEntry{dir, name}
+			return i.isCopy(e) || !i.inputHas(e.path())
+		}))
 	}
-	for dir := path.Dir(name); !k.others[hashOf(dir)]; dir = path.Dir(dir) { // the top is its own parent
-		k.others[hashOf(dir)] = true
-	}
+	return *d.updated
 }
 
-// hasOriginals reports whether the input has shown another file in the volume of one of the kubelet's directories.
-func (k *kubeletCopies) hasOriginals(dir string) bool { return k.others[hashOf(path.Dir(dir))] }
-
-// isAlone reports whether a name is in a directory that holds the only files of its volume, or is the link ..data of that volume.
-func (k *kubeletCopies) isAlone(name string) bool { return k.alone[kubeletDir(name+"/")] }
-
-// findAlone marks the directories of volumes that were left out whole, and reports whether there are any.
-func (k *kubeletCopies) findAlone() (found bool) {
-	for dir, taken := range k.taken {
-		if !taken && !k.reached[path.Dir(dir)] && !k.hasOriginals(dir) {
-			k.alone[dir] = true
-			found = true
-		}
-	}
-	return found
+// waitsForEnd reports whether an entry cannot be judged yet. A stream may have the original later.
+func (i *Importer) waitsForEnd(e kubeletEntry) bool {
+	return !i.kubelet.ended && (i.stream || e.name == "")
 }
 
-// leavesOutCopy reports whether a file is left out as a copy of the kubelet. Somebody may read a directory that is stored already.
+// leavesOutCopy reports whether a file is left out as a copy of the kubelet, at least until the input has ended.
 func (i *Importer) leavesOutCopy(ctx context.Context, v *convert.Value) bool {
-	dir := kubeletDir(v.Name)
-	if v.LeftOut != nil { // it may be the link ..data itself
-		dir = kubeletDir(v.Name + "/")
-	}
-	if dir == "" || v.File == 0 {
+	k := &i.kubelet
+	e := kubeletEntryOf(v.Name)
+	ordinary := e.dir == "" || (e.name == "" && v.LeftOut == nil)
+	if ordinary || v.File == 0 || (k.asked != nil && k.asked.Takes(v.Name)) {
 		return false
 	}
-	k := &i.kubelet
-	takes := k.asked != nil && k.asked.Takes(v.Name)
-	if !takes {
-		takes = k.alone[dir] || i.has(ctx, dir)
-		k.taken[dir] = takes
+	d := k.dirs[e.dir]
+	if d == nil {
+		d = &kubeletDir{selected: map[string]bool{}, stored: i.storedIn(ctx, e.dir)}
+		k.dirs[e.dir] = d
 	}
-	if takes && v.LeftOut == nil {
-		k.reached[path.Dir(dir)] = true
+	if e.name == "" { // the link ..data, which nobody misses if it leads to copies
+		return len(d.stored) == 0 && (i.waitsForEnd(e) || k.volumes[e.volume()])
 	}
-	return !takes
+	d.selected[e.name] = true
+	if d.stored[e.name] {
+		return false
+	}
+	return i.waitsForEnd(e) || (i.isCopy(e) && !i.updatesCopies(e.dir))
 }
 
-// keepCopy remembers the content of a file that is not selected, if it is a copy in an archive. tar -h stores the content under the
-// first of the three names that it meets, and the others as hard links.
-func (i *Importer) keepCopy(v *convert.Value) error {
-	dir := kubeletDir(v.Name + "/")
-	if i.stream && dir != "" && !i.kubelet.hasOriginals(dir) {
-		again := *v
-		if v.Content != nil {
-			again.Content, again.Link = nil, v.Name
-		}
-		i.kubelet.early = append(i.kubelet.early, again)
-	}
-	if !i.stream || v.Content == nil || kubeletDir(v.Name) == "" {
+// storedIn returns the names that the store has directly in a directory. If it cannot tell, --delete keeps what is there.
+func (i *Importer) storedIn(ctx context.Context, dir string) map[string]bool {
+	if !i.has(ctx, dir) {
 		return nil
 	}
-	_, err := io.Copy(io.Discard, i.kubelet.leftOut.keeping(record.Join(i.prefix, v.Name), v.Content))
-	return err
+	names := map[string]bool{}
+	prefix := record.Join(i.prefix, dir)
+	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error {
+		first, _, _ := strings.Cut(record.Relative(prefix, e.GetPath()), "/")
+		names[first] = true
+		return nil
+	})
+	if err != nil {
+		i.skipped = append(i.skipped, prefix)
+		i.uncounted = err
+	}
+	return names
 }
 
-// readAll passes the values of an input to take. If a volume was left out whole and has no other files, as in the output of
-// tar -ch VOLUME/..data, its values were not copies, and it passes them again.
+// passOver deals with a value that is not selected. The remark is that of selects.
+func (i *Importer) passOver(v *convert.Value, remark string) error {
+	k := &i.kubelet
+	e := kubeletEntryOf(v.Name)
+	var p postponed
+	if i.stream && !k.ended && e.name != "" { // tar -h has the content under the first of the three names, and the others are hard links
+		at := record.Join(i.prefix, v.Name)
+		if err := k.leftOut.keep(at, v.Content, record.Join(i.prefix, v.Link)); err != nil {
+			return err
+		}
+		p.content, p.kept = k.leftOut.contents[at]
+	}
+	switch {
+	case remark == kubeletRemark && i.waitsForEnd(e):
+		p.Value = *v
+		p.Content = nil
+		k.later = append(k.later, p)
+	case remark != "":
+		i.addRemark(remark, v.Name)
+	}
+	return nil
+}
+
+// readAll passes the values of an input to take, and at its end those that were postponed.
 func (i *Importer) readAll(read func(func(*convert.Value) error) error, take func(*convert.Value) error) error {
 	k := &i.kubelet
 	err := read(func(v *convert.Value) error {
-		k.noteName(v.Name)
-		return take(v)
-	})
-	if err != nil || !k.findAlone() {
-		return err
-	}
-	i.remarks[kubeletRemark] = slices.DeleteFunc(i.remarks[kubeletRemark], k.isAlone)
-	if len(i.remarks[kubeletRemark]) == 0 {
-		delete(i.remarks, kubeletRemark)
-	}
-	again := func(v *convert.Value) error {
-		if !k.isAlone(v.Name) {
-			return nil
+		if i.stream {
+			k.names.add(v.Name)
 		}
 		return take(v)
+	})
+	if err == nil {
+		err = i.endInput()
 	}
-	if !i.stream {
-		return read(again)
+	if err != nil {
+		return err
 	}
-	for _, v := range k.early {
-		if err := again(&v); err != nil {
+	for _, p := range k.later {
+		switch {
+		case p.kept && p.content != nil:
+			p.Content = bytes.NewReader(p.content.Bytes())
+			p.Link = ""
+		case p.kept:
+			p.LeftOut = errNotKept
+		}
+		if err := take(&p.Value); err != nil {
 			return err
+		}
+	}
+	k.later = nil
+	return nil
+}
+
+var errNotKept = fmt.Errorf("an import keeps only %d MiB of the kubelet's directories until it knows that they are not copies; "+
+	"add --include '**' --include '..*'", maxUnwritten>>20)
+
+// endInput finds out what the postponed values have waited for.
+func (i *Importer) endInput() error {
+	k := &i.kubelet
+	k.ended = true
+	within := map[string]bool{}
+	for dir := range k.dirs {
+		within[dir] = true
+		within[path.Dir(dir)] = true
+	}
+	if err := k.names.index(within); err != nil {
+		return err
+	}
+	for e := range k.selected() {
+		if i.isCopy(e) {
+			k.volumes[e.volume()] = true
 		}
 	}
 	return nil
 }
 
-// warnOfCopies warns if earlier imports have stored the kubelet's copies, and prints the commands that remove them.
-func (i *Importer) warnOfCopies(ctx context.Context) {
-	volumes := map[string]bool{}
-	for dir := range i.kubelet.taken {
-		if i.kubelet.hasOriginals(dir) { // nobody must be told to remove the only files
-			volumes[path.Dir(dir)] = true
+// selected yields the entries of dirs that the input has, sorted.
+func (k *kubeletCopies) selected() iter.Seq[kubeletEntry] {
+	return func(yield func(kubeletEntry) bool) {
+		for _, dir := range slices.Sorted(maps.Keys(k.dirs)) {
+			for _, name := range slices.Sorted(maps.Keys(k.dirs[dir].selected)) {
+				if !yield(kubeletEntry{dir, name}) {
+					return
+				}
+			}
 		}
-	}
-	if len(volumes) == 0 {
-		return
-	}
-	stored := map[string]bool{}
-	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(e *apiv1.Entry) error {
-		if dir := kubeletDir(record.Relative(i.prefix, e.GetPath())); dir != "" && volumes[path.Dir(dir)] {
-			stored[record.Join(i.prefix, dir)] = true
-		}
-		return nil
-	})
-	i.bar.Clear()
-	if err := cmp.Or(err, i.uncounted); err != nil {
-		i.env.Warn("cannot tell whether %s has the kubelet's copies from an earlier import: %v", i.prefix, api.ErrorOf(err))
-		i.env.Hint("if an application reads a stored ..data, add --include '**' --include ..data, or it may not be updated")
-		return
-	}
-	if len(stored) == 0 {
-		return
-	}
-	i.env.Warn("an earlier import stored the kubelet's copies of a volume below %s; they may be public even if the originals are private", i.prefix)
-	i.env.Hint("remove the copies; if they held a key or password, replace it with a new one afterwards:")
-	quotedAgent := agentFlags(i.env)
-	for _, dir := range slices.Sorted(maps.Keys(stored)) {
-		i.env.Hint("`syncagent rm -r %s%s`", shell.Quote(dir), quotedAgent)
 	}
 }
 
 // CopyPatterns returns exclude patterns with which a mirror of the imported directory leaves out the kubelet's copies, too.
 func (i *Importer) CopyPatterns() (exclude []string) {
-	if i.kubelet.asked != nil { // exclude would win over include
+	k := &i.kubelet
+	if k.asked != nil { // exclude would win over include
 		return nil
 	}
-	wantsData := false
-	for dir, taken := range i.kubelet.taken {
-		if !taken {
-			exclude = append(exclude, filter.Exactly(dir, i.prefix, i.source)+"/**")
+	taken := map[string]bool{} // directories
+	var copies []kubeletEntry
+	for e := range k.selected() {
+		if i.isCopy(e) && !i.updatesCopies(e.dir) {
+			copies = append(copies, e)
+		} else if path.Base(e.dir) == kubeletData {
+			taken[e.dir] = true
 		}
-		wantsData = wantsData || (taken && path.Base(dir) == kubeletData)
 	}
-	if !wantsData { // one pattern covers them all, and volumes that appear later
+	for _, e := range copies {
+		if taken[e.dir] {
+			exclude = append(exclude, filter.Exactly(e.path(), i.prefix, i.source))
+		} else {
+			exclude = append(exclude, filter.Exactly(e.dir, i.prefix, i.source)+"/**")
+		}
+	}
+	if len(taken) == 0 { // one pattern covers them all, and volumes that appear later
 		exclude = []string{"**/" + kubeletData + "/**"}
 	}
-	return append(exclude, "**/"+kubeletNext+"/**", "**/"+kubeletDated+"/**")
+	return append(slices.Compact(exclude), "**/"+kubeletNext+"/**", "**/"+kubeletDated+"/**")
 }

@@ -28,6 +28,20 @@ func (u *unwritten) keeping(path string, content io.Reader) io.Reader {
 	return io.TeeReader(content, keeper{u, path})
 }
 
+// keep reads the content of a path. If that is nil, the path is a hard link, and shares what is kept of its target.
+func (u *unwritten) keep(path string, content io.Reader, target string) error {
+	if content != nil {
+		_, err := io.Copy(io.Discard, u.keeping(path, content))
+		return err
+	}
+	if shared, kept := u.contents[target]; kept {
+		u.contents[path] = shared
+	} else {
+		delete(u.contents, path) // the archive had the path before
+	}
+	return nil
+}
+
 // keeper appends to one of the contents, and drops it when there is no more room.
 type keeper struct {
 	all  *unwritten
@@ -50,10 +64,6 @@ func (k keeper) Write(b []byte) (int, error) {
 
 // linkToUnwritten imports a hard link to one of the contents of an unwritten.
 func (i *Importer) linkToUnwritten(ctx context.Context, path string, v *convert.Value, content *bytes.Buffer) error {
-	if content == nil && i.kubelet.isAlone(v.Name) {
-		return i.skip(path, v.Name, fmt.Errorf("an import keeps only %d MiB of the kubelet's directories until it knows that they are not copies; "+
-			"add --include '**' --include '..*'", maxUnwritten>>20))
-	}
 	if content == nil {
 		return i.skip(path, v.Name, fmt.Errorf("an import keeps only %d MiB of unwritten files for hard links, and this is one to %q; "+
 			"tar --hard-dereference stores its content", maxUnwritten>>20, v.Link))

@@ -1,0 +1,73 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
+)
+
+// warnOfCopies warns of the files of the kubelet's directories that this import or an earlier one has taken.
+func (i *Importer) warnOfCopies(ctx context.Context) {
+	var taken namedPaths
+	for e := range i.kubelet.selected() {
+		if !i.isCopy(e) {
+			taken.add(e.path())
+		}
+	}
+	if taken.count > 0 {
+		i.bar.Clear()
+		i.env.Warn("files in the kubelet's directories keep their full names, because the input has no originals beside those directories: %s", taken)
+	}
+	if len(i.kubelet.volumes) == 0 {
+		return
+	}
+	stored, err := i.storedCopies(ctx)
+	i.bar.Clear()
+	if err := cmp.Or(err, i.uncounted); err != nil {
+		i.env.Warn("cannot tell whether %s has the kubelet's copies from an earlier import: %v", i.prefix, api.ErrorOf(err))
+		i.env.Hint("if an application reads a stored ..data, add --include '**' --include ..data, or it may not be updated")
+		return
+	}
+	if len(stored) == 0 {
+		return
+	}
+	i.env.Warn("an earlier import stored the kubelet's copies of a volume below %s; they may be public even if the originals are private", i.prefix)
+	i.env.Hint("remove the copies; if they held a key or password, replace it with a new one afterwards:")
+	quotedAgent := agentFlags(i.env)
+	for _, name := range stored {
+		i.env.Hint("`syncagent rm -r %s%s`", shell.Quote(record.Join(i.prefix, name)), quotedAgent)
+	}
+}
+
+// storedCopies returns the copies that the store has in the input's volumes, sorted. A directory that has nothing else stands for its
+// files. Nobody must be told to remove a file that has no original.
+func (i *Importer) storedCopies(ctx context.Context) ([]string, error) {
+	copies := map[kubeletEntry]bool{}
+	mixed := map[string]bool{} // directories with other files
+	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(stored *apiv1.Entry) error {
+		e := kubeletEntryOf(record.Relative(i.prefix, stored.GetPath()))
+		switch {
+		case e.name == "" || !i.kubelet.volumes[e.volume()]:
+		case i.isCopy(e):
+			copies[e] = true
+		default:
+			mixed[e.dir] = true
+		}
+		return nil
+	})
+	names := map[string]bool{}
+	for e := range copies {
+		if mixed[e.dir] {
+			names[e.path()] = true
+		} else {
+			names[e.dir] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names)), err
+}
