@@ -50,12 +50,13 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 // Grant implements fleet.Granter.
 func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
 	title := request.GetName()
-	if s.services.confirmEnd(title) {
-		return &apiv1.ConfirmMirrorResponse{}, nil
-	}
-	one, err := s.named(title)
+	one, err := s.toConfirm(ctx, request)
 	if err != nil {
 		return nil, err
+	}
+	if one.controlled == nil {
+		s.services.confirmEnd(one.dir)
+		return &apiv1.ConfirmMirrorResponse{}, nil
 	}
 	now, err := one.holds(ctx)
 	if err != nil {
@@ -105,33 +106,33 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 	return r, err
 }
 
+// toConfirm returns the mirror that a request means.
+func (s *Set) toConfirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest) (namesake, error) {
+	all, err := s.namesakes(request.GetName(), true)
+	if err != nil {
+		return namesake{}, err
+	}
+	return choose(request.GetName(), all, func(one namesake) (bool, error) {
+		if one.controlled == nil {
+			return true, nil
+		}
+		now, err := one.holds(ctx)
+		return len(holds(now.GetHolds()).grantedBy(request)) > 0, err
+	})
+}
+
 // Reset implements fleet.Mirrors.
 func (s *Set) Reset(ctx context.Context, title string, dryRun bool) (*apiv1.ResetMirrorResponse, error) {
-	one, err := s.named(title)
+	all, err := s.namesakes(title, false)
+	if err != nil {
+		return nil, err
+	}
+	one, err := choose(title, all, func(one namesake) (bool, error) { return one.halted, nil })
 	if err != nil {
 		return nil, err
 	}
 	result, err := one.do(ctx, &apiv1.MirrorCommand{StartAnew: &apiv1.ResetMirrorRequest{DryRun: dryRun}})
 	return result.GetStartAnew(), err
-}
-
-// named finds a mirror by its title. A service is also found by its directory, and by its prefix if that is unique.
-func (s *Set) named(title string) (controlled, error) {
-	for _, one := range s.current().list {
-		if one.title == title {
-			return one, nil
-		}
-	}
-	one, others := s.services.running(title)
-	if one != nil {
-		return one, nil
-	}
-	hint := "it has none at present; a mirror that runs with --once takes no commands"
-	titles := append(s.titles(), others...)
-	if len(titles) > 0 {
-		hint = "its mirrors are " + strings.Join(titles, ", ")
-	}
-	return nil, &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf("no mirror %q on this host", title), Hint: hint}
 }
 
 // Shown returns the prefixes and paths whose values the files of this host show or publish.

@@ -186,17 +186,6 @@ func (s *serviceInfo) isSingleIn(dir string) bool {
 	return filepath.Dir(s.Dir) == dir && slices.Equal(s.Include, []string{"/" + mirror.Escape(filepath.Base(s.Dir))})
 }
 
-// running is find for a service that takes commands.
-func (s *services) running(name string) (controlled, []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	one, names := s.find(name, true)
-	if one == nil {
-		return nil, names
-	}
-	return runningService{one.slot, one.state, one.stopped, one.Mode}, nil
-}
-
 // confirmEnd has the agent forget a service that does not run, and others with that directory that do not.
 func (s *services) confirmEnd(name string) bool {
 	s.mu.Lock()

@@ -25,7 +25,8 @@ func Confirm(env *cli.Env) *cobra.Command {
 		Short: "Approve held removals, or force a stopped change",
 		Long: `Apply the changes that a mirror on this host is holding back. NAME is the mirror's name in the
 configuration, or its prefix if it has no name. For a mirror service, use the name given to
---service, or the directory.
+--service. The directory works for both. If NAME fits several mirrors that have something to
+confirm, the command refuses it.
 
 A mirror holds removals, and reports that in status, if
 
