@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"syncagent/agent"
 	"syncagent/agent/api"
@@ -107,8 +108,9 @@ func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 	return s, err
 }
 
-// keepFromCommands removes the variables that set this mirror's commands, and how they run, from the environment that these inherit.
-// A command that calls syncagent mirror or render itself would otherwise be run again by that call, without end.
+// keepFromCommands removes variables that set this mirror's flags from the environment of its commands, which may call syncagent mirror
+// or render themselves. A service has all its flags as variables, and passes on none: with its --mode both, such a call would publish.
+// Elsewhere the user has exported them, perhaps for that call too. Only those of commands go, or the call would run them without end.
 func (f *fileFlags) keepFromCommands() error {
 	if f.cmd == nil { // no flags were read
 		return nil
@@ -116,6 +118,9 @@ func (f *fileFlags) keepFromCommands() error {
 	names := []string{"triggers-dir"}
 	for field := range reflect.TypeFor[config.ChangeConfig]().Fields() {
 		names = append(names, config.FlagName(field.Tag.Get("yaml")))
+	}
+	if unit.OwnName() != "" {
+		f.cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
 	}
 	for _, name := range names {
 		if flag := f.cmd.Flags().Lookup(name); flag != nil {
