@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"encoding/json"
+	"os"
 	"path"
 	"path/filepath"
 
@@ -61,8 +62,13 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if _, err := systemd.Ctl(cmd.Context(), "--quiet", "enable", s.Unit()); err != nil {
 		return err
 	}
-	if err := userfile.Write(s.File(), []byte(text), 0o600); err != nil { // a command may hold a secret
+	before, _ := os.ReadFile(s.File()) // a new service has none
+	// A command may hold a secret.
+	if err := userfile.Write(s.File(), []byte(text), 0o600); err != nil {
 		return err
+	}
+	if exists {
+		noteReplaced(env, cmd, &s, unit.Variables(string(before)), unit.Variables(text))
 	}
 	restart := []string{"restart", s.Unit()}
 	if away != nil {
@@ -103,7 +109,7 @@ func serviceText(s *unit.Service, cmd *cobra.Command) (text string, err error) {
 	var flags []unit.Variable
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		switch {
-		case !f.Changed || f.Name == "service" || f.Name == "follow":
+		case !f.Changed || f.Name == "service" || f.Name == "follow" || f.Name == "reveal":
 		case f.Name == "once" || f.Name == "dry-run":
 			err = cli.Usagef("--%s and --service exclude each other", f.Name)
 		default:

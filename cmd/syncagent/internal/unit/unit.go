@@ -75,7 +75,9 @@ var (
 	special = lazyregexp.New("[\"\\\\$`]")
 	// assignment is a variable as Text writes it. Its value may have several lines.
 	assignment = lazyregexp.New(`(?ms)^(\w+)="((?:[^"\\]|\\.)*)"$`)
-	escaped    = lazyregexp.New("\\\\([\"\\\\$`])")
+	// typed is a variable as people write it, on one line.
+	typed   = lazyregexp.New(`(?m)^[ \t]*(\w+)=[ \t]*["']?(.*?)["']?[ \t\r]*$`)
+	escaped = lazyregexp.New("\\\\([\"\\\\$`])")
 )
 
 // unitTypes are the endings by which systemctl recognises a whole unit name. It would not add .service to them.
@@ -144,6 +146,18 @@ func Read(file string) (s Service, err error) {
 // VariableOf returns the name of the variable that sets a flag of the service's command.
 func (s *Service) VariableOf(flag string) string {
 	return strings.ToUpper(strings.ReplaceAll("syncagent_"+s.Kind+"_"+flag, "-", "_"))
+}
+
+// Variables returns all variables in the text of a service's file, whether Text or a person has written them.
+func Variables(text string) map[string]string {
+	all := map[string]string{}
+	for _, line := range assignment.FindAllStringSubmatch(text, -1) {
+		all[line[1]] = Unescape(line[2])
+	}
+	for _, line := range typed.FindAllStringSubmatch(assignment.ReplaceAllString(text, ""), -1) {
+		all[line[1]] = Unescape(line[2])
+	}
+	return all
 }
 
 // ReadFlags returns the flags that Text has written into the service's file, by their names.

@@ -1,0 +1,45 @@
+package mirrorcmd
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"syncagent/cmd/syncagent/internal/unit"
+)
+
+func TestReplacedServiceNamesWhatChanges(t *testing.T) {
+	fakeSystemd(t)
+	dir := t.TempDir()
+	for _, step := range []struct {
+		typed, flags string // added to the file by hand; given to the command
+		want         []string
+	}{
+		{"", "--file-mode 0600 --on-change secret1 --check secret2 --splay 1s", nil},
+		{"", "--file-mode 0600 --on-change secret1 --check secret2 --splay 1s", nil},
+		{"", "--file-mode 0640 --on-change secret3 --check secret2 --rollback", []string{
+			"gets --file-mode=0640 instead of 0600", "gets another --on-change", "gets --rollback", "loses --splay=1s",
+		}},
+		{"TOKEN=secret4\n SYNCAGENT_MIRROR_OWNER='shop'\n", "--quiet --on-change secret3 --rollback", []string{
+			"warning: loses --check", "warning: loses --file-mode=0640", "warning: loses --owner=shop",
+		}},
+		{"TOKEN=secret4\n", "", []string{"warning: loses --on-change", "warning: loses --rollback", "loses the variable TOKEN"}},
+	} {
+		if text, err := os.ReadFile(unit.Files + "/mirror-web.env"); err == nil {
+			if err := os.WriteFile(unit.Files+"/mirror-web.env", append(text, step.typed...), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, says := makeService(t, "web", "/a "+dir+" "+step.flags)
+		var got []string
+		for line := range strings.Lines(says) {
+			if strings.Contains(line, "@web gets") || strings.Contains(line, "@web loses") {
+				got = append(got, strings.NewReplacer("syncagent: ", "", "syncagent-mirror@web ", "", "\n", "").Replace(line))
+			}
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("%s: got %q, want %q\n%s", step.flags, got, step.want, says)
+		}
+	}
+}
