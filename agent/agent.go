@@ -372,6 +372,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	r.takeFirstPolicy(ctx)
 	s := r.newServer(ctx)
 	group, ctx := errgroup.WithContext(ctx)
+	wasNew := r.firstSync.Pending()
 	voided := openVoided(r.config.DataDir, r.store, a.alarms, a.log)
 	group.Go(func() error {
 		r.concludeFirstSync(ctx, voided)
@@ -423,7 +424,11 @@ func (r *running) serveFront(ctx context.Context) error {
 	if a.options.OnReady != nil {
 		a.options.OnReady()
 	}
-	r.awaitFirstSync(ctx)
+	if wasNew {
+		r.awaitFirstSync(ctx)
+	} else {
+		r.awaitCatchUp(ctx)
+	}
 	if ctx.Err() == nil {
 		host.Notify("READY=1")
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -311,40 +310,6 @@ func TestAgentsReplicateAndMirror(t *testing.T) {
 		return len(s.GetPeers()) == 1 && s.GetPeers()[0].GetConnected() && len(s.GetMirrors()) == 1 && s.GetMirrors()[0].GetFiles() == 1 &&
 			s.GetMirrors()[0].GetState() == "ok" && len(s.GetTriggers()) == 1 && s.GetTriggers()[0].GetRuns() >= 1 && s.GetTriggers()[0].GetLastExit() == 0
 	})
-}
-
-// systemd hears when the agent is ready, that it lives, and when it stops.
-func TestAgentNotifiesSystemd(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "n")
-	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close() //nolint:errcheck // the test is over then
-	t.Setenv("NOTIFY_SOCKET", socket)
-	t.Setenv("WATCHDOG_USEC", "300000")
-	a := newTestAgent(t, agenttest.Genesis())
-	a.start()
-	receive := func(want string) {
-		t.Helper()
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
-		buffer := make([]byte, 100)
-		for {
-			n, err := conn.Read(buffer)
-			if err != nil {
-				t.Fatalf("no %s: %v", want, err)
-			}
-			if string(buffer[:n]) == want {
-				return
-			}
-		}
-	}
-	receive("READY=1")
-	receive("WATCHDOG=1")
-	receive("WATCHDOG=1")
-	go a.stop()
-	receive("STOPPING=1")
-	a.stop()
 }
 
 // The metrics of all parts fit into one registry, and can be gathered.

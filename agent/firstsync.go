@@ -14,6 +14,9 @@ import (
 	"syncagent/internal/pause"
 )
 
+// catchUpWait is how long the start of a host that is not new waits for what others wrote while it was down.
+const catchUpWait = 5 * time.Second
+
 // How long the start of a new host waits for its first sync.
 const (
 	foundingWait = 7 * time.Second        // before it answers calls, if it is about to found the network; commands wait for longer
@@ -89,7 +92,7 @@ func (r *running) concludeFirstSync(ctx context.Context, voided *voidedWrites) {
 	}
 }
 
-// awaitFirstValues waits for the values that follow the blocks of the first sync, for as long as they keep coming. Otherwise the first
+// awaitFirstValues waits for the values that follow the blocks of a sync, for as long as they keep coming. Otherwise the first
 // list would have only some of them. The store knows which ones it lacks after that.
 func (r *running) awaitFirstValues(ctx context.Context) {
 	fewest, since := r.store.Stats().Missing, time.Now()
@@ -124,6 +127,22 @@ func (r *running) awaitFirstSync(ctx context.Context) {
 	if r.firstSync.Pending() && r.store.Policy() != nil && ctx.Err() == nil { // without a policy it has an alarm
 		r.agent.log.Warn(firstsync.Cause, "why", strings.Join(r.joining(), "; "))
 	}
+}
+
+// awaitCatchUp is awaitFirstSync for a host that is not new. systemd fetches a unit's credentials only once, so they must not be from
+// before a rotation. Mirrors wait for a sync however long it takes, but a boot must not.
+func (r *running) awaitCatchUp(ctx context.Context) {
+	if len(r.membersToHear()) <= 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	for !r.caughtUp.Synced() {
+		if !pause.For(ctx, startPoll) {
+			return
+		}
+	}
+	r.awaitFirstValues(ctx)
 }
 
 // waitWhileNew returns when this host is not new any more, or it is not worth waiting for that.
