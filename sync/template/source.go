@@ -345,14 +345,20 @@ func (s *Source) UsedPaths() []string { return slices.Clone(s.latest().paths) }
 
 // Render returns the present text, or why there is none.
 func (s *Source) Render(ctx context.Context) ([]byte, error) {
+	text, _, err := s.RenderWithMode(ctx)
+	return text, err
+}
+
+// RenderWithMode is Render that also returns the permission bits which the template and all values and files that it reads allow.
+func (s *Source) RenderWithMode(ctx context.Context) (text []byte, mode uint16, err error) {
 	r, err := s.render(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := r.failure(); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return r.Text, nil
+	return r.Text, r.Mode, nil
 }
 
 // List implements mirror.Source.

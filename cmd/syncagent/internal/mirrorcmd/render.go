@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
@@ -32,6 +32,7 @@ type renderOptions struct {
 	template       config.TemplateConfig
 	dryRun, follow bool
 	fromConfig     string
+	preview        valuediff.Options
 }
 
 // Render returns the command `syncagent render`.
@@ -51,7 +52,7 @@ stands for the name of this host in the policy.
 
 All values are read from one snapshot of the store. If a value that the template needs is missing,
 nothing is written, and the exit code is 3. --dry-run prints what would change in FILE, as a
-diff.
+diff. It hides the lines of a private file, unless you add --reveal.
 
 FILE is replaced atomically, and keeps its mode and owner. --check runs a shell command before
 the change goes live; it sees the new file as FILE. If it fails, the old file stays. --on-change
@@ -75,6 +76,7 @@ and default_delimiters, and the prefix in confd.toml, apply to all templates.`,
 	}
 	fl := cmd.Flags()
 	fl.BoolVarP(&f.dryRun, "dry-run", "n", false, "print what would change in FILE, but change nothing")
+	f.preview.AddRevealFlag(cmd)
 	fl.BoolVar(&f.follow, "follow", false, "render FILE again whenever a value changes, until interrupted")
 	cmd.MarkFlagsMutuallyExclusive("follow", "dry-run")
 	fl.StringVar(&f.fromConfig, "from-config", "", "convert `FILE`, a configuration of consul-template or confd, or a directory of them, to the templates section of syncagent.yaml")
@@ -86,6 +88,9 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 	if f.fromConfig != "" {
 		env.IgnoredExcept("--from-config only converts", "from-config")
 		return printPeerTemplates(env, f.fromConfig)
+	}
+	if !f.dryRun && env.Given("reveal") {
+		return cli.Usagef("--reveal needs --dry-run") // the user expects a preview, and the command would write
 	}
 	if len(args) == 1 && (f.follow || f.service != "") {
 		return cli.Usagef("--follow and --service need FILE")
@@ -155,7 +160,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if f.follow {
 		return cli.Usagef("--follow needs a regular file, which %s is not", file)
 	}
-	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run")
+	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run", "reveal")
 	f.template.ChangeConfig = config.ChangeConfig{Timeout: config.Duration(trigger.DefaultTimeout)} // ignored flags cannot be wrong
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
 	if err == nil {
@@ -172,9 +177,13 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if err := checkRendering(ctx, env, t, store); err != nil {
 		return err
 	}
-	text, err := mirrors.TemplateSource(t, t.Destination, store, "").Render(ctx)
+	text, mode, err := mirrors.TemplateSource(t, t.Destination, store, "").RenderWithMode(ctx)
 	if err != nil {
 		return renderFailure(err, f)
+	}
+	if f.dryRun && !f.preview.Reveal && keepsOthersOut(fs.FileMode(mode)) {
+		env.Warn("the text is private (--reveal shows it)")
+		return nil
 	}
 	if file == "" {
 		_, err = env.Stdout.Write(text)
@@ -235,31 +244,24 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	if err := checkRendering(ctx, env, t, store); err != nil {
 		return err
 	}
-	text, err := m.Template().Render(ctx)
+	text, mode, err := m.Template().RenderWithMode(ctx)
 	if err != nil {
 		return renderFailure(err, f)
 	}
-	if !f.dryRun {
-		err := m.Once(ctx)
-		if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
-			return api.Errorf("partly", "%s: %s", problems[0].Path, strings.TrimSuffix(problems[0].Reason+": "+m.Status().LastOutput, ": "))
-		}
-		if errors.Is(err, mirror.ErrBusy) {
-			return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
-				WithHint("`syncagent status` shows its template; --dry-run shows what this one would change")
-		}
-		return mirrorFailure(err)
+	if f.dryRun {
+		chosen := fs.FileMode(t.FileMode)
+		private := keepsOthersOut(fs.FileMode(mode)) || (chosen != 0 && keepsOthersOut(chosen))
+		return previewRendering(env, file, text, private, f.preview.Reveal)
 	}
-	old, err := os.ReadFile(file)
-	name := file
-	if errors.Is(err, fs.ErrNotExist) {
-		name, err = os.DevNull, nil
+	err = m.Once(ctx)
+	if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
+		return api.Errorf("partly", "%s: %s", problems[0].Path, strings.TrimSuffix(problems[0].Reason+": "+m.Status().LastOutput, ": "))
 	}
-	if err != nil {
-		return cli.ReadFailure("file", file, err)
+	if errors.Is(err, mirror.ErrBusy) {
+		return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
+			WithHint("`syncagent status` shows its template; --dry-run shows what this one would change")
 	}
-	_, err = env.Stdout.Write(diff.Diff(name, old, file, text))
-	return err
+	return mirrorFailure(err)
 }
 
 // isSpecial reports whether a file is a device, a pipe or a socket.

@@ -18,6 +18,9 @@ import (
 // MaxText is the size of the largest value whose lines are compared.
 const MaxText = 16 << 20
 
+// maxLines is how many lines both sides may have together. Each takes up to 200 bytes while they are compared.
+const maxLines = 2_000_000
+
 // Side is one of the two states of a path. The zero value means that the path has no value.
 type Side struct {
 	Version string // empty: it is not in the store
@@ -41,6 +44,8 @@ func Read(content io.Reader) (Side, error) {
 }
 
 func (s Side) private() bool { return s.Secret || s.Mode != 0 && s.Mode&0o004 == 0 }
+
+func (s Side) lines() int { return bytes.Count(s.text, []byte("\n")) }
 
 func (s Side) binary() bool { return bytes.IndexByte(s.text, 0) >= 0 || !utf8.Valid(s.text) }
 
@@ -74,6 +79,8 @@ type Difference struct {
 	Expiry  string `json:"expiry,omitempty"`   // added or removed
 	Hidden  Reason `json:"hidden,omitempty"`   // set: the contents differ, and Diff is empty
 	Diff    string `json:"diff,omitempty"`
+
+	manyLines bool // the reason for Large
 }
 
 // Compare returns the difference between two sides, or nil. Reveal asks for the lines of private and binary values.
@@ -108,6 +115,8 @@ func Compare(path string, before, after Side, reveal bool) *Difference {
 		d.Hidden = Large
 	case !reveal && (before.binary() || after.binary()):
 		d.Hidden = Binary
+	case before.lines()+after.lines() > maxLines:
+		d.Hidden, d.manyLines = Large, true
 	default:
 		lines := diff.Diff(before.label(path), before.text, after.label(path), after.text)
 		_, d.Diff, _ = strings.Cut(string(lines), "\n") // the first line repeats the labels
@@ -131,10 +140,12 @@ func (d *Difference) String() string {
 	if d.Expiry != "" {
 		notes = append(notes, "expiry "+d.Expiry)
 	}
-	switch d.Hidden {
-	case Private, Binary:
+	switch {
+	case d.Hidden == Private, d.Hidden == Binary:
 		notes = append(notes, fmt.Sprintf("%s values differ (--reveal shows them)", d.Hidden))
-	case Large:
+	case d.manyLines:
+		notes = append(notes, fmt.Sprintf("values with over %d lines together differ", maxLines))
+	case d.Hidden == Large:
 		notes = append(notes, fmt.Sprintf("values over %d MiB differ", MaxText>>20))
 	}
 	head := d.Change + " " + d.Path

@@ -35,6 +35,7 @@ func TestCompare(t *testing.T) {
 		"only expiry":    {passing, side("a\n", 0), false, "changed /p: expiry removed\n"},
 		"new and empty":  {Side{}, side("", 0), false, "added /p\n"},
 		"binary":         {side("a\n", 0), side("\x00", 0), false, "changed /p: binary values differ (--reveal shows them)\n"},
+		"many lines":     {side("a\n", 0), side(strings.Repeat("\n", maxLines), 0), true, "changed /p: values with over 2000000 lines together differ\n"},
 		"differ late":    {side(huge+"a", 0), side(huge+"b", 0), true, "changed /p: values over 16 MiB differ\n"},
 	} {
 		got := ""
