@@ -23,6 +23,6 @@
     - name: mirror the certificates, and reload nginx after each change
       ansible.builtin.command:
         cmd: >-
-          syncagent mirror /certs/web /etc/ssl/web --service web --check 'nginx -t' --rollback
+          syncagent mirror /certs/web /etc/ssl/web --service web --file-mode 0600 --check 'nginx -t' --rollback
           --on-change 'systemctl reset-failed nginx; systemctl reload-or-restart nginx'
         creates: /etc/syncagent/mirror-web.env

@@ -142,6 +142,12 @@ web1: curl -fsS --connect-to '::[::1]' "http://www.example.com/.well-known/acme-
 web2: groupadd -f ssl-cert; install -d -g ssl-cert -m 710 /etc/ssl/private`,
 			then: "web2: " + mailKey + " | grep 'PRIVATE KEY'",
 		},
+		example{
+			begins: "syncagent mirror /certs/web/www", on: "web3", with: map[string]string{"try-restart shop": "try-restart cron"},
+			before: "web3: useradd -r shop; mkdir -p /etc/shop; echo changeit >/etc/shop/keystore-password",
+			then: `web3: stat -c '%U %a' /etc/shop/keystore.p12 | grep -x 'shop 600'
+web3: openssl pkcs12 -in /etc/shop/keystore.p12 -passin pass:changeit -nodes | grep 'PRIVATE KEY'`,
+		},
 		example{begins: "syncagent render", on: "web2", then: "web2: test -s /etc/haproxy/www.example.com.pem"},
 		example{begins: "frontend web", except: "it is typed with other ports before the next block"},
 		example{

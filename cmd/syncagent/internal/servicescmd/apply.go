@@ -36,7 +36,7 @@ group of the policy, with the settings of syncagent.yaml:
 
   "@web":
     mirrors:
-      - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, on_change: systemctl reload nginx}
+      - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, file_mode: "0600", on_change: systemctl reload nginx}
 
 In prefixes, sources and destinations, {self} is the name of each host.
 
