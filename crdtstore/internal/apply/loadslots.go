@@ -55,6 +55,8 @@ type slotScan struct {
 
 	key   record.Tag   // of the present path
 	slots []*view.Slot // of it, as far as they decide what is missing: a path may have millions
+
+	written writtenScan
 }
 
 func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
@@ -74,6 +76,9 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 	if g := l.segments.all[s.At.Segment]; s.State == view.Lost || g != nil && g.cutOff {
 		l.Suspect(s)
 	}
+	if err := c.written.add(c.turn, c.rules, s); err != nil {
+		return false, err
+	}
 	s.Data = nil // valid during the scan only
 	if len(c.slots) > 0 && c.rules.Shows(s) {
 		c.slots = slices.DeleteFunc(c.slots, func(older *view.Slot) bool { return !older.Partial })
@@ -87,6 +92,7 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 
 // endPath notes what is missing of the present path.
 func (c *slotScan) endPath() {
+	c.written.endPath(c.turn.loop, c.key)
 	if len(c.slots) == 0 {
 		return
 	}

@@ -134,8 +134,9 @@ type memory struct {
 	queue               queue
 	counters            schema.Counters
 	known               pathSet
-	wake                int64  // agent time at which the next row t is due, 0: none known
-	firstTimer          []byte // no row t lies before this key; nil: unknown
+	written             pathSet // see written.go
+	wake                int64   // agent time at which the next row t is due, 0: none known
+	firstTimer          []byte  // no row t lies before this key; nil: unknown
 	segments            segments
 	lastPaths, lastRows int // of the last turn; the next one makes room for as many
 
@@ -219,7 +220,7 @@ func Load(c Config) (*Loop, error) {
 		Config: c, Self: c.As, Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
 		memory: memory{
 			lost:  lostPaths{reported: make(map[record.Tag]record.Version), alarmed: make(map[record.Tag]string)},
-			known: pathSet{}, unreadable: make(map[record.Tag]unreadable),
+			known: pathSet{}, written: pathSet{}, unreadable: make(map[record.Tag]unreadable),
 			share: turnShare, unready: missing.NewWrites(), segments: segments{all: make(map[uint64]*segment)},
 			parked: incoming.New[record.Digest, *Parcel](parkedBlocks, parkedBytes),
 			early:  incoming.New[record.ID, *record.Received](earlyCount, earlyBytes),

@@ -142,7 +142,7 @@ func (t *Turn) writtenBlindly(slots []*view.Slot, r *view.Rules) *view.Slot {
 		return nil
 	}
 	for _, s := range slots {
-		if s.Own && s.Has() && !r.Reads(s) {
+		if r.WrittenOnly(s) {
 			return s
 		}
 	}

@@ -9,8 +9,12 @@ type pathSet map[[8]byte]struct{}
 
 func (x pathSet) add(path record.Tag) { x[[8]byte(path[:])] = struct{}{} }
 
-// isNew reports whether the path certainly has no slots.
-func (x pathSet) isNew(path record.Tag) bool {
+func (x pathSet) remove(path record.Tag) { delete(x, [8]byte(path[:])) }
+
+func (x pathSet) has(path record.Tag) bool {
 	_, ok := x[[8]byte(path[:])]
-	return !ok
+	return ok
 }
+
+// isNew reports whether the path certainly has no slots.
+func (x pathSet) isNew(path record.Tag) bool { return !x.has(path) }

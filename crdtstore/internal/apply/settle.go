@@ -229,6 +229,9 @@ func (t *Turn) finishPath(p *pathState) error {
 	if err := t.keepWithdrawn(p); err != nil {
 		return err
 	}
+	if err := t.keepWritten(p); err != nil {
+		return err
+	}
 	for _, s := range p.result.Drops {
 		if err := t.dropEntry(s); err != nil {
 			return err

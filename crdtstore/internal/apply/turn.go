@@ -286,6 +286,9 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 		v := record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
 		s := &view.Slot{Version: v, Author: w.Author, Tags: w.Slots[i].Tags, Entry: w.Slots[i].Entry, Own: own, Changed: true}
 		if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {
+			if err := t.replaceWritten(s); err != nil {
+				return err
+			}
 			// The row says where the entry belongs. No byte of its path or value is kept.
 			s.Changed = false
 			t.loop.known.add(w.Slots[i].PathKey())

@@ -80,6 +80,8 @@ type Verdict struct {
 	Next  *Slot   // lowest slot above Shown that only waits for the rest of its write; nil if none
 	Wants []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
 	Drops []*Slot // entries that need not be kept
+	// Written is the newest version if this agent wrote or relayed it, and keeps it only for others; nil otherwise.
+	Written *Slot
 	// History has the superseded entries that are kept, highest first.
 	History []*Slot
 	// Withdrawn has the newest value that is held and may no longer be read here, and later ones that are not due. It may be the last copy.
@@ -98,7 +100,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	var above *Slot // nearest allowed and due slot above the present one
 	authors := make(map[record.PublicKey]bool)
 	replaced := false // an allowed and due slot above is held
-	for _, s := range slots {
+	for i, s := range slots {
 		reads := r.Reads(s)
 		if s.Has() && !reads && !s.Own && !s.isTombstone() { // the right to read was withdrawn
 			if replaced || !s.Intact() || !r.Allowed(s) {
@@ -131,8 +133,13 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		switch {
 		case out.Shown == nil && !reads:
 			// Kept only for others (own) or as a tombstone, or not to be read here.
-			if s.Has() && above != nil {
-				out.retire(s, above, r, authors)
+			if !s.Has() {
+				break
+			}
+			if next := r.successor(slots[:i], s); next != nil {
+				out.retire(s, next, r, authors)
+			} else if s.Own && out.Written == nil {
+				out.Written = s
 			}
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
