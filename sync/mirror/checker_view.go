@@ -37,12 +37,15 @@ func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r 
 	job.NeverBlind = neverBlind
 	job.Runner = c.withPresentTimes(job.Runner, next.files)
 	if !c.o.swaps() {
-		if r, judged := job.Private(ctx, c.withTemps(view, next.files)); judged {
+		r, need := job.Private(ctx, c.withTemps(view, next.files))
+		if need == check.NeedsNothing {
 			return r, "", nil
 		}
-		if err := c.nameAll(next); err != nil {
+		copied, err := c.nameAll(next, need)
+		if err != nil {
 			return r, "", err
 		}
+		view.ReadOnly = need == check.NeedsCopies && !copied
 	}
 	r, blind = job.Staged(ctx, view)
 	return r, blind, nil
@@ -63,21 +66,26 @@ func (c *checker) withPresentTimes(run check.Runner, files []staged) check.Runne
 	}
 }
 
-// nameAll gives the staging directory the whole state of a proposal, under the real names.
-func (c *checker) nameAll(next proposal) error {
+// nameAll gives the staging directory the whole state of a proposal, under the real names. The unchanged files are hard links
+// unless the check needs copies, and these can be made: a full disk must not stop a check that only reads.
+func (c *checker) nameAll(next proposal, need check.Need) (copied bool, err error) {
 	if err := nameStaged(c.site, next.files, func(plan.Item) bool { return true }); err != nil {
-		return err
+		return false, err
 	}
 	for _, d := range next.emptyDirs {
 		if err := c.dir.top.MakeStagingDirs(d, c.dir.files(), false); err != nil {
-			return err
+			return false, err
 		}
 	}
 	stay := layout.NewSet(filesOf(c.j)...)
 	for _, i := range slices.Concat(next.plan.Removals(), next.plan.Forget) {
 		delete(stay, i.Path)
 	}
-	return c.dir.top.LinkStaged("", unstaged(stay, next.files), c.dir.files(), false)
+	unchanged := unstaged(stay, next.files)
+	if need == check.NeedsCopies && c.dir.top.CopyStaged(unchanged) == nil {
+		return true, nil
+	}
+	return false, c.dir.top.LinkStaged("", unchanged, c.dir.files(), false)
 }
 
 // withTemps returns a view of files that have their temporary names.

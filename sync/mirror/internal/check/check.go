@@ -74,25 +74,47 @@ func (j *Job) On(ctx context.Context, files string) trigger.Result {
 	return j.run(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
 }
 
-// Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. It returns false if the
-// check needs Staged instead, because it uses $SYNCAGENT_STAGED. A daemon that gets this path may leave no trace, so a check that
-// fails with the present files too counts as such.
-func (j *Job) Private(ctx context.Context, view sandbox.Spec) (r trigger.Result, judged bool) {
+// Need is what the staging directory must have before Staged can judge a change.
+type Need uint8
+
+// The needs. A check gets copies if it has used $SYNCAGENT_STAGED without naming it. Its writes there are dropped as long as its use
+// goes unnoticed, so it may rely on that, and through a hard link they would reach a live file.
+const (
+	NeedsNothing Need = iota // Private has judged the change
+	NeedsNames               // all files under their real names; the unchanged ones may be hard links
+	NeedsCopies              // the same without hard links
+)
+
+// Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. A check that uses
+// $SYNCAGENT_STAGED needs Staged instead. A daemon that gets this path may leave no trace, so a check that fails with the present
+// files too counts as such.
+func (j *Job) Private(ctx context.Context, view sandbox.Spec) (trigger.Result, Need) {
 	texts := j.Command.Texts(maxScript)
 	if slices.ContainsFunc(texts, namesStaged) || needsSudo(texts) {
-		return r, false
+		return trigger.Result{}, NeedsNames
 	}
 	r, err := j.inIntactView(ctx, view)
 	switch {
 	case err != nil:
-		return r, false
+		return r, needAfter(err)
 	case r.Exit <= 0: // it has passed, or has timed out or lost its view and would only do so again
-		return r, true
+		return r, NeedsNothing
 	case len(view.Put)+len(view.Gone) == 0:
-		return r, false
+		return r, NeedsNames
 	}
 	present, err := j.onPresentFiles(ctx, view)
-	return r, ctx.Err() != nil || (err == nil && present.Err == nil)
+	if ctx.Err() != nil || (err == nil && present.Err == nil) {
+		return r, NeedsNothing
+	}
+	return r, needAfter(err)
+}
+
+// needAfter returns what a check needs whose private run has judged nothing.
+func needAfter(err error) Need {
+	if errors.Is(err, errNeedsStaged) {
+		return NeedsCopies
+	}
+	return NeedsNames
 }
 
 // onPresentFiles runs a check in a view without the change. Its input lacks the new files, which it would fail to open. They stay
@@ -153,6 +175,8 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 		return stage.advise(j.On(ctx, staged)), ""
 	case j.NeverBlind:
 		return trigger.Result{}, err.Error()
+	case errors.Is(err, sandbox.ErrNoRoom): // no limit of the host: a retry will have its view
+		return trigger.Result{Exit: -1, Err: err}, ""
 	}
 	return j.On(ctx, staged), err.Error()
 }

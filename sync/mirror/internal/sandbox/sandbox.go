@@ -47,7 +47,7 @@ type Spec struct {
 	// Hide asks for an overlay that hides Next, for a change that needs none. It requires Outside. A check that writes below Dir then
 	// fails with ExitFailed, because it could otherwise rely on its writes.
 	Hide bool `json:"hide,omitempty"`
-	// ReadOnly refuses writes below StagedOutside. It requires Temps.
+	// ReadOnly refuses writes below StagedOutside. It requires Outside.
 	ReadOnly bool `json:"read_only,omitempty"`
 }
 
@@ -120,12 +120,19 @@ const ExitFailed = 125
 // Spec.Encode as its input.
 func Launcher() []string { return []string{"/proc/self/exe", launcherArg} }
 
+// ErrNoRoom says that Spec.Outside could not be made.
+var ErrNoRoom = errors.New("it cannot run while the disk of the state directory is full: see df and df -i")
+
 // Failure returns why the sandbox of a finished command could not be made; nil means that the command itself ran.
 func Failure(exit int, output []byte) error {
-	if why, failed := strings.CutPrefix(string(output), launcherArg); failed && exit == ExitFailed {
-		return errors.New(why)
+	why, failed := strings.CutPrefix(string(output), launcherArg)
+	switch {
+	case !failed || exit != ExitFailed:
+		return nil
+	case why == ErrNoRoom.Error(): // see mustFit
+		return ErrNoRoom
 	}
-	return nil
+	return errors.New(why)
 }
 
 func init() {
@@ -175,6 +182,14 @@ func must(err error) {
 	}
 }
 
+// mustFit is must for a new entry in the state directory. A mount also fails with ENOSPC, but at a limit of the host.
+func mustFit(err error) {
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		err = ErrNoRoom
+	}
+	must(err)
+}
+
 func mustValue[T any](v T, err error) T {
 	must(err)
 	return v
@@ -214,6 +229,7 @@ func (v *Spec) mount() (upper *os.Root) {
 	case v.Outside != "":
 		v.makeOutside(v.Dir + "/" + v.Next)
 		bind(dir, v.Next, mustValue(os.OpenRoot(v.Outside)), layout.Name(v.StagedOutside()))
+		v.protect(v.StagedOutside())
 	}
 	return v.show(dir, v.Hide || v.renames(dir))
 }
@@ -279,20 +295,29 @@ func (v *Spec) showCopy(dir *os.Root) {
 	attach(second.Dir, fdPath(f), second.Dir, "", unix.MS_BIND|unix.MS_REC, "")
 	must(f.Close())
 	second.show(second.openDir(), true)
-	if v.ReadOnly {
-		attach(second.Dir, "", second.Dir, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
-	}
+	v.protect(second.Dir)
 	must(os.RemoveAll(v.Outside))
-	must(os.Symlink(second.Outside, v.Outside))
+	mustFit(os.Symlink(second.Outside, v.Outside))
 	_ = unix.Lutimes(v.Outside, make([]unix.Timeval, 2)) // or CopyWasUsed would miss an access within the same tick
+}
+
+// protect applies ReadOnly to a mount. A user namespace may not drop the flags that the mount has, so it repeats them.
+func (v *Spec) protect(at string) {
+	if !v.ReadOnly {
+		return
+	}
+	var mount unix.Statfs_t
+	must(unix.Statfs(at, &mount))
+	has := uintptr(mount.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC) // statfs numbers them alike
+	attach(at, "", at, "", has|unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
 }
 
 // makeOutside makes StagedOutside: an empty directory for the check, and a symbolic link for everybody else. The check may pass that
 // name to a daemon, which sees none of the mounts.
 func (v *Spec) makeOutside(linkTo string) {
 	must(os.RemoveAll(v.Outside))
-	must(os.Mkdir(v.Outside, 0o700))
-	must(os.Symlink(linkTo, v.StagedOutside()))
+	mustFit(os.Mkdir(v.Outside, 0o700))
+	mustFit(os.Symlink(linkTo, v.StagedOutside()))
 	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
 	must(os.Mkdir(v.StagedOutside(), 0o700))
 }

@@ -76,6 +76,42 @@ func (t *Tree) LinkStaged(from string, paths []string, files *Tree, replaces boo
 	return nil
 }
 
+// CopyStaged is LinkStaged with copies, for a check alone. After an error it leaves none of them.
+func (t *Tree) CopyStaged(paths []string) error {
+	needed := maps.Clone(t.unsynced) // as in LinkStaged
+	defer func() { t.unsynced = needed }()
+	for n, path := range paths {
+		err := t.copyStaged(path)
+		if err == nil || errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		for _, copied := range paths[:n] {
+			err = errors.Join(err, t.Discard(layout.NextDir+"/"+copied))
+		}
+		return err
+	}
+	return nil
+}
+
+func (t *Tree) copyStaged(path string) error {
+	if err := t.MakeStagingDirs(layout.Parent(path), t, false); err != nil {
+		return err
+	}
+	at := layout.NextDir + "/" + path
+	info, err := t.Lstat(path)
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() { // a local edit without content, such as a symbolic link
+		return t.Link(path, at)
+	}
+	_, to, err := t.openParents(path, at) // both stay open while CopyTo reads the file
+	if err != nil {
+		return err
+	}
+	return t.CopyTo(path, to, layout.Name(path), false)
+}
+
 // inheritFrom replaces an empty directory by one that was made in model, if model passes on something else. Setting the attributes
 // would not do: a service may not set the setgid bit, nor a user a group of others.
 func (t *Tree) inheritFrom(model fsys.Dir, dir string) error {
