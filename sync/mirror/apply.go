@@ -141,6 +141,9 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if a.todo.outdatedWrites() > outdated {
 		return nil // all or nothing: the watch is about to report what is gone
 	}
+	if err := a.placer.failLocked(p, files); err != nil {
+		return err
+	}
 	if rest, dropped := a.placer.withoutFailedWrites(p); dropped {
 		return a.applyAllOrNothing(ctx, rest)
 	}

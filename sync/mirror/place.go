@@ -377,8 +377,8 @@ func (pl *placer) clearNext() {
 }
 
 // withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
-// whole. All paths of a failed write wait, and so do removals of which the write is not known. Dropped reports whether
-// anything was left out.
+// whole. All paths of a failed write wait, and so do removals of which the write is not known. An expired file waits for no other.
+// Dropped reports whether anything was left out.
 func (pl *placer) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool) {
 	why, last := map[record.ID]string{}, ""
 	for _, i := range p.Changes() {
@@ -392,11 +392,15 @@ func (pl *placer) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	}
 	why[record.ID{}] = last
 	p.DropChanges(func(i plan.Item) bool {
-		reason, yes := why[i.WriteID()]
-		if _, failed := pl.todo.failure(i.Path); yes && !failed {
-			pl.todo.setFailing(i.Path, reason)
+		if _, failed := pl.todo.failure(i.Path); failed {
+			return true
 		}
-		return yes
+		reason, waits := why[i.WriteID()]
+		if !waits || i.Expired {
+			return false
+		}
+		pl.todo.setFailing(i.Path, reason)
+		return true
 	})
 	return p, true
 }

@@ -77,6 +77,18 @@ func (t *Tree) Remove(path string) error {
 	return t.unlink(path)
 }
 
+// WhyFixed is fsys.WhyFixed for a path, or for the highest directory above it that has yet to be made.
+func (t *Tree) WhyFixed(path string) error {
+	d, err := t.Open(layout.Parent(path))
+	switch {
+	case err == nil:
+		return fsys.WhyFixed(d, layout.Name(path))
+	case layout.Parent(path) != ".":
+		return t.WhyFixed(layout.Parent(path))
+	}
+	return nil
+}
+
 // openParents opens the directories of two paths. They are valid until the next call.
 func (t *Tree) openParents(from, to string) (a, b fsys.Dir, err error) {
 	_, err = t.Open(layout.Parent(from))
