@@ -285,7 +285,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 		temp = at
 	}
 	b.Version, b.Expires, b.MadeOf = i.Desired.Version, i.Desired.Expires, i.Desired.MadeOf
-	if pl.o.publishes() {
+	if pl.o.publishes() || i.Desired.Mode&0o004 == 0 {
 		b.Mode = i.Desired.Mode
 	}
 	if pl.inPlace(i, b, onTrial) {

@@ -139,7 +139,8 @@ func (pl *placer) inheritAttributes(i plan.Item, s succession, staged fsys.File)
 	if now, err := old.Stat(); err != nil || !fsys.SameFile(now, s.info) {
 		return
 	}
-	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
+	narrow := i.GetsMorePrivate(s.old.Mode&s.info.Mode(), pl.o.publishes())
+	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode, narrow); len(lost) > 0 {
 		pl.todo.noteLostAttributes(i.Path, strings.Join(lost, ", "))
 	}
 }

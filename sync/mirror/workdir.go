@@ -84,6 +84,9 @@ func (d *workdir) forgetContent(path string) { delete(d.verified, path) }
 // observe sets i.OnDisk to what programs see at the path.
 func (d *workdir) observe(i *plan.Item) error {
 	err := d.tree.Observe(i)
+	if !d.top.Published && i.HasWideMask() {
+		i.OnDisk.AttrsOK = false
+	}
 	if d.live == nil || i.OnDisk.Kind == plan.Absent {
 		return err
 	}

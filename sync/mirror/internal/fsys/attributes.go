@@ -20,7 +20,10 @@ const aclAttribute = "system.posix_acl_access"
 
 // KeepAttributes gives a staged file the extended attributes of the one that it replaces. It returns the names of those that it
 // cannot give. Only files of the operating system have any.
-func KeepAttributes(from, to File, mode fs.FileMode) (lost []string) {
+//
+// An access control list gets the mode. Its mask, which limits all named users and groups, gains what the file's group gains. With narrow
+// it also loses what that group does not get, as by chmod.
+func KeepAttributes(from, to File, mode fs.FileMode, narrow bool) (lost []string) {
 	old, ok := from.(*os.File)
 	staged, too := to.(*os.File)
 	if !ok || !too {
@@ -39,6 +42,7 @@ func KeepAttributes(from, to File, mode fs.FileMode) (lost []string) {
 			continue // it is gone meanwhile, or not for us to see
 		}
 		if name == aclAttribute {
+			setMask(value, mode, narrow)
 			setMode(value, mode)
 		}
 		if now, err := getAttribute(staged, name); err == nil && slices.Equal(now, value) {
@@ -99,6 +103,7 @@ func attribute(get func([]byte) (int, error)) ([]byte, error) {
 const (
 	aclUser  = 0x01 // the owner
 	aclGroup = 0x04 // the group of the file
+	aclMask  = 0x10
 	aclOther = 0x20
 )
 
@@ -116,6 +121,24 @@ func setMode(acl []byte, mode fs.FileMode) {
 	eachOfMode(acl, func(permissions []byte, shift uint) {
 		binary.LittleEndian.PutUint16(permissions, uint16(mode>>shift&7))
 	})
+}
+
+// setMask prepares the mask of a list for another mode; see KeepAttributes.
+func setMask(acl []byte, mode fs.FileMode, narrow bool) {
+	var had uint16 // the entry of the group comes before the mask
+	gets := uint16(mode >> 3 & 7)
+	for at := 4; at+8 <= len(acl); at += 8 {
+		permissions := binary.LittleEndian.Uint16(acl[at+2:])
+		switch binary.LittleEndian.Uint16(acl[at:]) {
+		case aclGroup:
+			had = permissions
+		case aclMask:
+			if narrow {
+				permissions &= gets
+			}
+			binary.LittleEndian.PutUint16(acl[at+2:], permissions|(gets&^had))
+		}
+	}
 }
 
 // ModeFromACL returns the permission bits of a file from its access control list; ok is false if it has none. Stat is no help here: in
@@ -216,7 +239,7 @@ func copyDirAttributes(from, to Dir, mode fs.FileMode) error {
 	if listed, ok := ModeFromACL(old); ok {
 		mode = listed | 0o700
 	}
-	if lost := KeepAttributes(old, made, mode); slices.Contains(lost, aclAttribute) {
+	if lost := KeepAttributes(old, made, mode, false); slices.Contains(lost, aclAttribute) {
 		return errors.New("the ACL of the directory cannot be kept")
 	}
 	return nil

@@ -74,7 +74,7 @@ type File struct {
 	Version string     `json:"version"`
 	Hash    string     `json:"hash"`
 	Size    int64      `json:"size"`
-	Mode    uint16     `json:"mode,omitempty"`    // of the file, in a mirror that pushes
+	Mode    uint16     `json:"mode,omitempty"`    // of the file, if it is private or the mirror pushes
 	Forced  *[3]uint32 `json:"forced,omitempty"`  // mode, owner and group, if the file system did not keep the desired ones
 	Expires int64      `json:"expires,omitempty"` // Unix milliseconds
 	MadeOf  string     `json:"made_of,omitempty"` // the values in the text of a template

@@ -29,6 +29,27 @@ func (i *Item) IsPublic() bool {
 	return i.OnDisk.Kind == Regular && i.OnDisk.Mode&othersRead != 0 && !i.storedPrivate()
 }
 
+// groupBits are those of the file's group. With an access control list, stat shows its mask there.
+const groupBits = 0o070
+
+// GetsMorePrivate reports whether the desired mode is private, and takes something from the group or others. Allowed is what the present file
+// lets them do. Its group may have got that from setfacl, which changes no mode, so the mode that the mirror gave the file comes first.
+func (i *Item) GetsMorePrivate(allowed fs.FileMode, publishes bool) bool {
+	switch {
+	case i.Base.Mode == 0:
+	case publishes, i.Desired.KeepsMode: // the base, or the desired mode, may come from the file
+		allowed &= i.Base.Mode | ^fs.FileMode(groupBits)
+	default:
+		allowed = allowed&^groupBits | i.Base.Mode&groupBits
+	}
+	return i.Desired.Mode&othersRead == 0 && allowed&^i.Desired.Mode&0o077 != 0
+}
+
+// HasWideMask reports whether only the mask of its access control list keeps a file from the stricter mode that a mirror which pulls wants.
+func (i *Item) HasWideMask() bool {
+	return !i.OnDisk.Forced.Valid && i.OnDisk.Mode&^i.Desired.Mode&groupBits != 0 && i.GetsMorePrivate(i.Desired.Mode, false)
+}
+
 // wouldBeExposed reports whether other hosts would let everybody read a private file. A file that has only got its mode from this
 // mirror's settings is no reason for a write.
 func (i *Item) wouldBeExposed() bool {

@@ -54,7 +54,7 @@ type Base struct {
 	Version record.Version // zero: see Adopted
 	Hash    Hash
 	Size    int64
-	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls
+	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls and the file is public
 	Expires time.Time   // of the value; zero: never
 	MadeOf  string      // as in Desired
 	Held    bool        // the removal waits for a confirmation

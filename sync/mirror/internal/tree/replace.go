@@ -70,7 +70,7 @@ func (t *Tree) Rewrite(path string, content []byte) error {
 	if err == nil && !given && mode&0o004 == 0 { // the readers of the old file would be locked out
 		err = fmt.Errorf("keep the owner %d and group %d of the file: %w", was.UID, was.GID, fs.ErrPermission)
 	}
-	fsys.KeepAttributes(old, staged, mode)
+	fsys.KeepAttributes(old, staged, mode, false)
 	err = errors.Join(err, staged.Sync(), staged.Close())
 	if err == nil {
 		err = t.Move(temp, path)

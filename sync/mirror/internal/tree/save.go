@@ -66,7 +66,7 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 	if err == nil && (sameGroup || was.Mode&0o004 != 0) {
 		err = f.Chmod(info.Mode().Perm())
 		mode, _ := fsys.ModeFromACL(from.file) // only a file with such a list needs it
-		fsys.KeepAttributes(from.file, f, mode)
+		fsys.KeepAttributes(from.file, f, mode, false)
 	}
 	if durable {
 		err = errors.Join(err, f.Sync())
