@@ -211,3 +211,20 @@ func TestPreviewIsApartFromTheMirror(t *testing.T) {
 		t.Errorf("%q, error %v", words(list), err)
 	}
 }
+
+// A directory in memory, such as /run, has entries of other programs before the mirror starts.
+func TestOneFileReturnsAmongForeignEntries(t *testing.T) {
+	t.Parallel()
+	for name, value := range map[string]bool{"a template": false, "a value": true} {
+		b := newBench(t)
+		b.opt.File, b.opt.Value = "a", value
+		b.src.write(put("/p/a", "1"))
+		b.mustOnce()
+		must(t, os.Rename(b.dir, b.dir+".before"))
+		b.write("cron.pid", "7")
+		if err := b.once(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		b.expect(map[string]string{"a": "1", "cron.pid": "7"})
+	}
+}

@@ -76,13 +76,13 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 }
 
 // lacksFilesAmong reports whether a directory with these entries is as good as empty for the mirror. After a reboot has emptied it, the
-// other mirrors that share it may have been faster.
+// other mirrors that share it may have been faster. For a single value or a template only its own file counts, as in /run.
 func (m *Mirror) lacksFilesAmong(entries []fs.DirEntry) bool {
 	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		switch name := e.Name(); {
 		case name == layout.Marker, name == m.o.File, name == filter.OnlyName(m.o.Include):
 			return true
-		case m.o.Value, strings.HasPrefix(name, layout.SharedPrefix):
+		case m.o.File != "", strings.HasPrefix(name, layout.SharedPrefix):
 			return false
 		default:
 			return rootdir.MarkerAt(m.o.Dir, name).ID == ""
