@@ -46,7 +46,7 @@ func EndClaim(stateDir, source, target string) error {
 		return err
 	}
 	now := j.Summary()
-	head, file := now.Header, statedir.FileOf(journalPath, now.Header.Dir)
+	head, file := now.Header, statedir.FileOf(journalPath, now.Header.Dir, filepath.Base(target))
 	if head.ID == "" {
 		return nil
 	}

@@ -149,7 +149,7 @@ func (d StateDir) Release(dir string) error {
 		}
 		files[path] = filesOf(j)
 		head := j.Summary().Header
-		if file := statedir.FileOf(path, head.Dir); file != "" {
+		if file := statedir.FileOf(path, head.Dir, append(filesOf(j), filepath.Base(dir))...); file != "" {
 			root = savepoint.Root{Dir: head.Dir, File: file}
 		}
 	}
@@ -225,7 +225,7 @@ func (d StateDir) endLeftovers(goes func(path string, expires bool) bool, end le
 				return nil
 			}
 			root := savepoint.Root{Dir: j.Summary().Header.Dir}
-			root.File = statedir.FileOf(journalPath, root.Dir)
+			root.File = statedir.FileOf(journalPath, root.Dir, paths[0])
 			if err := p.Keep(root, paths); err != nil {
 				return err
 			}

@@ -23,6 +23,7 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -37,26 +38,40 @@ const (
 	// AtOnce is an age that every entry has, even one with a time in the future.
 	AtOnce = time.Duration(math.MinInt64)
 
+	// maxName is how many bytes of a destination's name leave room for the hash and the longest ending, that of a generation.
+	maxName = 210
+
 	journalEnd     = ".journal"
 	replacedMiddle = ".replaced-"
 	losersMiddle   = ".lost" + replacedMiddle // so they expire like replaced files, also under an earlier release
 	replacedStamp  = "20060102T150405Z"
 )
 
-// JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean.
+// JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean. A long
+// name is cut, unless an earlier release has left a journal with all of it.
 func JournalPath(stateDir, mirrored string) string {
-	sum := sha256.Sum256([]byte(mirrored))
-	return filepath.Join(stateDir, filepath.Base(mirrored)+"-"+hex.EncodeToString(sum[:6])+journalEnd)
+	name, sum := filepath.Base(mirrored), sha256.Sum256([]byte(mirrored))
+	end := "-" + hex.EncodeToString(sum[:6]) + journalEnd
+	whole := filepath.Join(stateDir, name+end)
+	if len(name) <= maxName {
+		return whole
+	}
+	if _, err := os.Lstat(whole); err == nil {
+		return whole
+	}
+	return filepath.Join(stateDir, strings.ToValidUTF8(name[:maxName], "")+end)
 }
 
-// FileOf returns the name of the one file that a journal of a directory is for; empty: it is for the whole directory.
-func FileOf(journalPath, dir string) string {
+// FileOf returns the name of the one file that a journal of a directory is for; empty: it is for the whole directory. A name
+// that JournalPath has cut is found only among the candidates.
+func FileOf(journalPath, dir string, candidates ...string) string {
 	stateDir, name := filepath.Split(journalPath)
-	file := name[:max(strings.LastIndex(name, "-"), 0)]
-	if journalPath != JournalPath(stateDir, filepath.Join(dir, file)) {
-		return ""
+	for _, file := range append([]string{name[:max(strings.LastIndex(name, "-"), 0)]}, candidates...) {
+		if journalPath == JournalPath(stateDir, filepath.Join(dir, file)) {
+			return file
+		}
 	}
-	return file
+	return ""
 }
 
 // State is one mirror's part of a state directory.
