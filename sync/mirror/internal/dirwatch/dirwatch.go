@@ -1,6 +1,6 @@
 // Package dirwatch collects the paths that change below the directory of a mirror, with inotify. It may miss some, which the
-// mirror's periodic check finds. Each Watch has one goroutine, which ends in Close. Start and Rescan walk the directory; nothing
-// else blocks.
+// mirror's periodic check finds. Each Watch has one goroutine, which ends in Close. Start and Rescan walk the directory, and so
+// does Take after an overflow; nothing else blocks.
 package dirwatch
 
 import (
@@ -50,6 +50,7 @@ type Watch struct {
 	mu        sync.Mutex
 	changes   Changes
 	unwatched string
+	dropped   bool // the kernel has dropped events since the last Take
 	// writing has the files that a program has open for writing, with the time of its first change. Empty if the mirror pulls.
 	writing map[string]time.Time
 
@@ -173,6 +174,7 @@ func (w *Watch) overflow() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.changes.Lost = true
+	w.dropped = true
 	clear(w.writing)
 	w.wakeLater()
 }
@@ -258,9 +260,12 @@ func (w *Watch) Changed() bool {
 // Take returns the changes, and begins to collect anew.
 func (w *Watch) Take() Changes {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	c := w.changes
-	w.changes = Changes{Paths: layout.Set{}}
+	c, dropped := w.changes, w.dropped
+	w.changes, w.dropped = Changes{Paths: layout.Set{}}, false
+	w.mu.Unlock()
+	if dropped { // new directories may be among those events
+		w.Rescan()
+	}
 	return c
 }
 
