@@ -93,6 +93,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		s.dir.attach(nil, s.owner.numbers(), m.verified)
 		return s, cursor, nil
 	}
+	if s.mayBeFile() {
+		if err := m.settings.keepAbsence(); err != nil {
+			return nil, "", err
+		}
+	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	delayed, err := s.delayer.beforeFill(ctx)
 	if err != nil {

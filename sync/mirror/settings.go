@@ -97,6 +97,14 @@ func (t *settingsTrial) keepChanges(p plan.Plan, swaps bool) error {
 	return t.keep(paths)
 }
 
+// keepAbsence is called before a directory is made that may stand in the place of a file.
+func (t *settingsTrial) keepAbsence() error {
+	if t == nil || t.point == nil {
+		return nil
+	}
+	return t.unlessEnded(t.point.KeepAbsence(t.root))
+}
+
 // keepReplaced is called before staged files are put in place.
 func (t *settingsTrial) keepReplaced(files []staged) error {
 	if t == nil || t.point == nil {

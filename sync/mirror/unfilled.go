@@ -21,7 +21,8 @@ import (
 // a file that an application loads. If the check fails with that new directory and passes without it, the directory goes, and sessions
 // have no root until a value comes.
 
-// flagUnfilled says that the mirror has made its directory, and has never had a file there.
+// flagUnfilled says that the mirror has made its directory, which may have stood in the place of a file ever since. Only such a
+// directory goes with its mirror: any other may be mounted in a container, which would never see a new one.
 const flagUnfilled = ".unfilled"
 
 // flagRootless returns the flag which says that the present check has refused the empty directory.
@@ -109,14 +110,14 @@ func (s *session) noteUnfilled() error {
 	}
 	root := s.dir.root
 	takenOver := root.Header.ID == "" && !root.Made
-	s.filled = takenOver || s.j.FileCount() > 0
+	s.filled = takenOver || s.j.FileCount() > 0 || !s.mayBeFile()
 	if !s.filled && !root.Made { // an earlier session has decided
 		return nil
 	}
 	return s.state.SetFlag(flagUnfilled, !s.filled)
 }
 
-// removeUnfilled removes the directory of a mirror that has ended, if the mirror has made it and nobody has filled it.
+// removeUnfilled removes the directory of a mirror that has ended, if it has flagUnfilled and is empty.
 func removeUnfilled(journalPath string) error {
 	state := statedir.Of(fsys.OS{}, journalPath)
 	if !state.HasFlag(flagUnfilled) {

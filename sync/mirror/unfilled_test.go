@@ -92,8 +92,9 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 	}{
 		"restarted":    {before: (*bench).mustOnce},
 		"swap":         {before: func(b *bench) { b.opt.Swap = SwapDirectory }},
-		"push":         {before: func(b *bench) { b.opt.Mode = ModePush }},
+		"push":         {func(b *bench) { b.opt.Mode = ModePush }, true},
 		"was there":    {func(b *bench) { must(t, os.Mkdir(b.dir, 0o755)) }, true},
+		"another name": {func(b *bench) { b.dir += "q"; b.opt.Dir = b.dir }, true},
 		"foreign file": {func(b *bench) { b.mustOnce(); b.write("mine", "x") }, true},
 		"emptied": {func(b *bench) {
 			b.mustOnce()
@@ -102,8 +103,8 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 			b.src.write(del("/p/a"))
 		}, true},
 	} {
-		b := newBench(t)
-		b.opt.MaxDelete = 1
+		b, _ := valuelessBench(t, "true")
+		b.opt.Check, b.opt.MaxDelete = nil, 1
 		c.before(b)
 		b.mustOnce()
 		must(t, EndClaim(b.state, "/p", b.dir))
@@ -111,5 +112,45 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 			t.Errorf("%s: directory %t", name, b.hasRoot())
 		}
 		b.mustOnce() // the service can be made again
+	}
+}
+
+// A container that has mounted the directory would never see a new one.
+func TestRestoreRemovesOnlyADirectoryInThePlaceOfAFile(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		before, meanwhile []op
+		adjust            func(*Options)
+		stays             bool
+	}{
+		"values":         {before: []op{put("/p/d/a", "1")}, stays: true},
+		"refused values": {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.Check = []string{"false"} }, stays: true},
+		"swap":           {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.Swap = SwapDirectory }, stays: true},
+		"one file":       {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.File = "a" }, stays: true},
+		"another name":   {adjust: func(o *Options) { o.Prefix = "/q" }, stays: true},
+		"late values":    {meanwhile: []op{put("/p/a", "1")}, stays: true},
+		"no value":       {},
+	} {
+		b := newBench(t)
+		b.dir = b.path("new/p")
+		b.opt.Dir = b.dir
+		if c.adjust != nil {
+			c.adjust(&b.opt)
+		}
+		b.src.write(append(c.before, put("/elsewhere", "1"))...)
+		b.tryOut(false)
+		if c.meanwhile != nil {
+			m := b.mirror()
+			stop := b.start(m)
+			b.src.write(c.meanwhile...)
+			eventually(t, "the file", func() bool { return m.Status().Files == 1 })
+			stop()
+		}
+		_, err := StateDir(b.state).Restore()
+		_, parent := os.Stat(filepath.Dir(b.dir))
+		must(t, err, parent)
+		if left, _ := os.ReadDir(b.dir); b.hasRoot() != c.stays || len(left) > 0 {
+			t.Errorf("%s: directory %t, with %v", name, b.hasRoot(), left)
+		}
 	}
 }

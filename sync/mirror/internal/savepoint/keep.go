@@ -36,6 +36,7 @@ const (
 	copied    kind = "copy" // a file that is written in place, so that a hard link would change with it
 	directory kind = "dir"
 	edited    kind = "edited" // since; it stays as it is
+	filled    kind = "filled" // nothing, but it has become a root with files, which stays
 	// The roots have the path ".". Own names in the first, and all names in the second, did not exist unless they have an entry.
 	mirrorRoot kind = "mirror"
 	stateRoot  kind = "state"
@@ -97,8 +98,9 @@ func (p *Point) keepState(stateDir string) error {
 }
 
 // Keep must be called before a mirror changes anything in its root, and again before it changes these paths. The first call keeps the
-// mirror's own entries, such as its marker and its generations, or notes that the root is missing. A path that is kept already costs
-// no I/O.
+// mirror's own entries, such as its marker and its generations. A path that is kept already costs no I/O.
+//
+// A root that the mirror makes outlives Restore, as do its parents: a container may have mounted it by then, and would never see a new one.
 func (p *Point) Keep(r Root, paths []string) error {
 	t, err := r.Open()
 	if err != nil {
@@ -108,10 +110,25 @@ func (p *Point) Keep(r Root, paths []string) error {
 	if err := p.keepRoot(r, t); err != nil {
 		return err
 	}
+	if e, known := p.entries[r.Dir]; known && e.Kind == nothing && len(paths) > 0 {
+		e.Kind = filled
+		p.add(e)
+	}
 	for _, path := range paths {
 		if _, err := p.keep(r, t, path); err != nil {
 			return err
 		}
+	}
+	return p.flush()
+}
+
+// KeepAbsence has Restore remove a root that is missing now, unless Keep gets paths in it. It is for a root that may stand in the place
+// of a file.
+func (p *Point) KeepAbsence(r Root) error {
+	e := entry{Root: Root{Dir: filepath.Dir(r.Dir)}, Path: filepath.Base(r.Dir)}
+	_, known := p.entries[e.key()]
+	if _, err := (fsys.OS{}).Lstat(r.Dir); !known && errors.Is(err, fs.ErrNotExist) {
+		p.add(e)
 	}
 	return p.flush()
 }
@@ -123,12 +140,6 @@ func (p *Point) keepRoot(r Root, t *tree.Tree) error {
 	top := entry{Root: r, Path: ".", Kind: mirrorRoot}
 	if _, known := p.entries[top.key()]; known {
 		return nil
-	}
-	for dir := r.Dir; ; dir = filepath.Dir(dir) {
-		if _, err := (fsys.OS{}).Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		p.add(entry{Root: Root{Dir: filepath.Dir(dir)}, Path: filepath.Base(dir)})
 	}
 	var names []fs.DirEntry
 	var err error

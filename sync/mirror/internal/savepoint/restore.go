@@ -166,7 +166,7 @@ func (r *restorer) clear(t *tree.Tree, e entry) (changed bool, err error) {
 	case err != nil:
 		return false, err
 	case info.IsDir():
-		if err := t.Sweep(e.Path, false); err != nil || e.Kind == directory {
+		if err := t.Sweep(e.Path, false); err != nil || e.Kind == directory || e.Kind == filled {
 			return false, err
 		}
 		return t.RemoveDir(e.Path)
