@@ -106,7 +106,8 @@ type TriggerConfig struct {
 	Splay Duration `yaml:"splay" is:"splay" example:"30s"`
 	// added to the agent's environment
 	Env []string `yaml:"env" example:"['MODE=fast']"`
-	// default: the user that the agent runs as
+	// a name or number in /etc/passwd; for a user from LDAP or SSSD, begin the command with `runuser -u NAME --` instead.
+	// Default: the user that the agent runs as
 	User string `yaml:"user" is:"user" example:"nginx"`
 	// how often to retry a failed command, with backoff: a number or forever
 	Retries Retries `yaml:"retries" example:"forever"`

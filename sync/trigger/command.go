@@ -196,7 +196,7 @@ func (c Command) setUser(cmd *exec.Cmd) error {
 	}
 	u, err := lookupUser(c.User)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNoUser, err)
+		return fmt.Errorf("%w: %w; for a user from LDAP or SSSD, begin the command with `runuser -u NAME --` instead", errNoUser, err)
 	}
 	cmd.Env = append(cmd.Env, "HOME="+u.HomeDir, "USER="+u.Username, "LOGNAME="+u.Username)
 	if u.Uid == strconv.Itoa(os.Geteuid()) {
