@@ -402,6 +402,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return r.indexes.Run(ctx) })
 	group.Go(func() error { return r.responder().HandOverWithdrawn(ctx) })
 	certificates := certs.New(r.store, r.mirrors.Shown, a.alarms.Replace, a.log, r.metrics.registry)
+	certificates.Selection = r.mirrors.Selection
 	group.Go(func() error { return certificates.Run(ctx) })
 	group.Go(func() error { return repeat(ctx, guardInterval, r.clock.Look) })
 	a.checkNames(time.Now())

@@ -32,10 +32,10 @@ func TestAlarmOfMirroredCertificates(t *testing.T) {
 	}
 	a := startAgent(t, func(c *agent.Config) {
 		m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
-		m.Prefix, m.Dir = "/certs", t.TempDir()
+		m.Prefix, m.Dir, m.Exclude = "/certs", t.TempDir(), []string{"/expired"}
 		c.Mirrors = []agent.MirrorConfig{m}
 	})
-	for _, path := range []string{"/certs/web/tls.crt", "/elsewhere/tls.crt"} {
+	for _, path := range []string{"/certs/expired/tls.crt", "/certs/web/tls.crt", "/elsewhere/tls.crt"} {
 		if err := a.put(path, string(text)); err != nil {
 			t.Fatal(err)
 		}

@@ -42,15 +42,15 @@ groups:
         labels: {severity: warning}
         annotations: *alarm
 
-      # By a clock that is far ahead, every certificate has expired.
+      # By a clock that is far ahead, every certificate has expired. Earlier releases have only the second metric.
       - alert: SyncagentCertificateExpires
         expr: >-
-          count by (job) (syncagent_certificate_seconds < 86400 and on (instance) syncagent_alarm{code="certificate-ends"} > 0
-            unless on (instance) syncagent_alarm{code="clock-off"})
+          count by (job) ((syncagent_certificate_alarm_seconds or on (instance) syncagent_certificate_seconds) < 86400
+            and on (instance) syncagent_alarm{code="certificate-ends"} > 0 unless on (instance) syncagent_alarm{code="clock-off"})
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "a certificate on {{ $value }} host(s) has expired, or expires within a day"
+          summary: "a certificate or CRL on {{ $value }} host(s) has expired, or a certificate expires within a day"
           description: "syncagent hosts -l names it, and syncagent history PATH the host that should have renewed it."
       - alert: SyncagentDiverged
         expr: count by (job) (syncagent_alarm{code="diverged"} > 0)

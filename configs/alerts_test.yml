@@ -106,6 +106,20 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{severity="warning"}', value: 1}]
 
+  - name: a late CRL wakes nobody, even beside a healthy certificate that lasts for hours; an expired one does
+    interval: 1m
+    input_series:
+      - {series: 'syncagent_alarm{instance="a",code="certificate-ends"}', values: '1x20'}
+      - {series: 'syncagent_certificate_seconds{instance="a"}', values: '7200x10 -5x9'}
+      - {series: 'syncagent_certificate_alarm_seconds{instance="a"}', values: 'Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf -5x9'}
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{severity="warning"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing",severity="page"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SyncagentCertificateExpires"}', value: 1}]
+
   - name: commands that feed each other give a warning, and a burst or a busy balancer does not
     interval: 1m
     input_series:

@@ -1,4 +1,5 @@
 // Package certs makes certificates for the API, and finds certificates among values that expire soon, have lost names, or that no server can use.
+// It also finds revocation lists that expire.
 //
 // An Authority signs certificates of servers and clients, for those who have no other authority. No file is ever replaced.
 //
@@ -44,6 +45,7 @@ type File struct {
 	private   []keyID           // of the private keys
 	names     []string          // that it is valid for, sorted
 	sum       [sha256.Size]byte // of the first certificate
+	crls      crls              // they give a file no kind
 }
 
 // keyID is the hash of a public key. It is zero for none.
@@ -61,7 +63,9 @@ func Read(text []byte) (f File, ok bool) {
 		if intact(block) {
 			whole++
 		}
-		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
+		if block.Type == "X509 CRL" {
+			f.crls = f.crls.with(block.Bytes)
+		} else if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			if id := privateID(block.Bytes); id != (keyID{}) {
 				f.private = append(f.private, id)
 			}

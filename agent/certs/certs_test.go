@@ -174,4 +174,13 @@ func TestAlarms(t *testing.T) {
 	if len(w.files) != 1 || len(w.files["/certs/"]) != 3 || w.count != 3 {
 		t.Error(w.count, maps.Keys(w.files))
 	}
+
+	put("/certs/ended", old.sign(t, "ended", 90*day, -day))
+	_ = w.take(crdtstore.Event{Type: crdtstore.EventPut, Item: crdtstore.Item{Path: "/certs/crl.pem", Value: []byte(crlPEM(t, 2, "a", day, time.Hour))}})
+	check("/certs/ended", "/certs/crl.pem")
+	_ = w.take(crdtstore.Event{Type: crdtstore.EventPut, Item: crdtstore.Item{Path: "/certs/empty.crt"}})
+	w.Selection = func() func(string) bool {
+		return func(path string) bool { return !strings.HasPrefix(path, "/certs/e") }
+	}
+	check("/certs/crl.pem")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -52,6 +53,10 @@ type Watch struct {
 	alarms   func(code string, byPath map[string]string)
 	log      *slog.Logger
 	first    prometheus.Gauge
+	urgent   prometheus.Gauge
+
+	// Selection returns which paths below the prefixes count at present; nil: all. Set it before Run.
+	Selection func() (counts func(path string) bool)
 
 	mu       sync.Mutex
 	files    map[string]map[string]File // by directory and name
@@ -66,9 +71,13 @@ type Watch struct {
 // about, and clears all others of the code.
 func New(s Store, prefixes func() []string, alarms func(code string, byPath map[string]string), log *slog.Logger, r prometheus.Registerer) *Watch {
 	w := &Watch{store: s, prefixes: prefixes, alarms: alarms, log: log, first: promauto.With(r).NewGauge(prometheus.GaugeOpts{
-		Name: "syncagent_certificate_seconds", Help: "Seconds until the first certificate in files of this host expires; +Inf without any.",
+		Name: "syncagent_certificate_seconds", Help: "Seconds until the first certificate in files of this host expires; +Inf without any. A CRL counts once it has expired.",
 	})}
+	w.urgent = promauto.With(r).NewGauge(prometheus.GaugeOpts{
+		Name: "syncagent_certificate_alarm_seconds", Help: "Seconds until the first certificate with the alarm certificate-ends expires; +Inf without any. A CRL counts once it has expired.",
+	})
 	w.first.Set(math.Inf(1))
+	w.urgent.Set(math.Inf(1))
 	return w
 }
 
@@ -148,6 +157,7 @@ func (w *Watch) take(e crdtstore.Event) error {
 		f.Fault = faultByName(name, e.Item.Value)
 		ok = f.Fault != ""
 	}
+	ok = ok || len(f.crls) > 0
 	isPut := e.Type == crdtstore.EventPut
 	suspect := meant != "" || namedLikePEM(dir, name) // to read the history of all other values would take too long
 	if isPut && suspect && len(w.changed)+len(w.replaced) < maxFiles {
@@ -168,6 +178,10 @@ func (w *Watch) take(e crdtstore.Event) error {
 
 // look sets the alarms, and clears those whose cause is gone.
 func (w *Watch) look(now time.Time) {
+	counts := func(string) bool { return true }
+	if w.Selection != nil {
+		counts = w.Selection()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.whole {
@@ -176,38 +190,69 @@ func (w *Watch) look(now time.Time) {
 	if err := w.readHistories(); err != nil {
 		w.log.Error("earlier certificates cannot be looked at, trying again", "error", err)
 	}
-	left, ends, faulty := math.Inf(1), map[string]string{}, map[string]string{}
+	ends := endings{now: now, alarms: map[string]string{}, first: math.Inf(1), urgent: math.Inf(1)}
+	faulty := map[string]string{}
 	for at, meant := range w.replaced {
-		faulty[at] = replacedFault(meant)
+		if counts(at) {
+			faulty[at] = replacedFault(meant)
+		}
 	}
-	for dir, files := range w.files {
+	for dir, all := range w.files {
+		files := maps.Clone(all)
+		maps.DeleteFunc(files, func(name string, _ File) bool { return !counts(dir + name) })
 		for name, why := range faults(files) {
 			faulty[dir+name] = why
 		}
 		for name, f := range files {
-			if f.Ends.IsZero() {
-				continue
-			}
-			left = min(left, f.Ends.Sub(now).Seconds())
-			switch end := f.Ends.UTC().Format("2006-01-02 15:04 UTC"); {
-			case now.After(f.Ends):
-				ends[dir+name] = "it expired on " + end + ": clients refuse it"
-			case now.After(f.Soon):
-				ends[dir+name] = "it expires on " + end + ", and has not been renewed"
-			}
+			ends.add(dir+name, f)
 		}
 	}
-	w.first.Set(left)
-	w.alarms(alarmcode.CertificateEnds, ends)
+	w.first.Set(ends.first)
+	w.urgent.Set(ends.urgent)
+	w.alarms(alarmcode.CertificateEnds, ends.alarms)
 	w.alarms(alarmcode.CertificateFaulty, faulty)
 
 	lost := map[string]string{}
 	for at, l := range w.losses {
-		if l.counts(now) {
+		if l.counts(now) && counts(at) {
 			lost[at] = l.String()
 		}
 	}
 	w.alarms(alarmcode.CertificateNames, lost)
+}
+
+// endings collects what expires. A revocation list may last for only a day, so it must not look urgent before it has expired.
+type endings struct {
+	now           time.Time
+	alarms        map[string]string // by path
+	first, urgent float64           // seconds left: of all files, and of those with an alarm
+}
+
+func (e *endings) add(at string, f File) {
+	const layout = "2006-01-02 15:04 UTC"
+	listEnds := f.crls.due(e.now)
+	if !listEnds.IsZero() {
+		e.alarms[at] = "its CRL expires on " + listEnds.UTC().Format(layout) + ", and has not been renewed"
+	}
+	if !f.Ends.IsZero() {
+		e.first = min(e.first, f.Ends.Sub(e.now).Seconds())
+	}
+	if !f.Ends.IsZero() && e.now.After(f.Soon) {
+		e.raise(at, f.Ends, "it expires on "+f.Ends.UTC().Format(layout)+", and has not been renewed")
+	}
+	if !listEnds.IsZero() && e.now.After(listEnds) {
+		e.raise(at, listEnds, "its CRL expired on "+listEnds.UTC().Format(layout)+": servers that check it refuse every client")
+	}
+	if !f.Ends.IsZero() && e.now.After(f.Ends) {
+		e.raise(at, f.Ends, "it expired on "+f.Ends.UTC().Format(layout)+": clients refuse it")
+	}
+}
+
+// raise replaces the alarm of a path by a more urgent one.
+func (e *endings) raise(at string, end time.Time, message string) {
+	e.alarms[at] = message
+	e.urgent = min(e.urgent, end.Sub(e.now).Seconds())
+	e.first = min(e.first, e.urgent)
 }
 
 // readHistories compares the files that have changed with their earlier versions.

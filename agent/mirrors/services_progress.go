@@ -32,13 +32,7 @@ type mirrorAnswer struct {
 }
 
 // takes reports whether the files of the service show a path.
-func (one *service) takes(path string) bool {
-	if one.Mode == api.ModeTemplate {
-		return record.AnyCovers(one.Uses, path)
-	}
-	f, err := mirror.NewFilter(one.Include, one.Exclude, one.Prefix, one.Dir)
-	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(record.Relative(one.Prefix, path)))
-}
+func (one *service) takes(path string) bool { return one.selection()(path) }
 
 // mayShow reports whether the service has to be asked about a path. A template in the store may lie outside its prefix.
 func (one *service) mayShow(path string) bool {

@@ -117,7 +117,8 @@ var (
 	CertificateEnds = define(Kind{
 		Code: "certificate-ends", Urgency: lastDay, Spreads: true, OwnRule: true,
 		Means:  "a certificate in this host's files needs renewal",
-		Detail: "It has expired, or expires within two weeks. If its lifetime is below 56 days, the alarm starts in the last quarter of that time",
+		Detail: "It has expired, or expires within two weeks. If its lifetime is below 56 days, the alarm starts in the last quarter of that time. " +
+			"A CRL raises it in the last tenth of its life",
 		Hint: "find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a " +
 			"log",
 	})
