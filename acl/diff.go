@@ -2,6 +2,7 @@ package acl
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -21,52 +22,49 @@ type RightChange struct {
 // Diff returns the rights that come and go between two policies, by subject and prefix, without those that follow from a
 // prefix above. Either may be nil.
 func Diff(before, after *Policy) []RightChange {
-	paths := prefixes(before, after)
+	changes, _ := DiffContext(context.Background(), before, after) // only its context can make it fail
+	return changes
+}
+
+// DiffContext is Diff, but ends with ctx. Beyond one pass over the policies, its cost grows with the rules that have changed for each subject.
+func DiffContext(ctx context.Context, before, after *Policy) ([]RightChange, error) {
+	rules := compareRules(before, after)
 	var changes []RightChange
 	for _, who := range subjects(before, after) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if gained, lost := changed(who.peer(before), who.peer(after)); gained|lost != 0 {
 			changes = append(changes, RightChange{Subject: who.name, Gained: gained, Lost: lost})
 		}
-		byPath := map[string]RightChange{}
-		for _, path := range paths {
-			has := who.at(after, path)
-			gained, lost := changed(who.at(before, path), has)
-			byPath[path] = RightChange{Gained: gained, Lost: lost}
-			above := nearest(byPath, path)
-			c := RightChange{who.name, path, gained &^ above.Gained, lost &^ above.Lost, has & above.Lost}
-			if c.Gained|c.Lost|c.Kept != 0 {
+		paths := rules.changedFor(who)
+		for _, prefix := range slices.Clone(paths) { // an unchanged rule matters only where it keeps what is lost above it
+			if who.changeAt(before, after, prefix).Lost != 0 {
+				paths = append(paths, rules.after.below(who, prefix)...)
+			}
+		}
+		slices.Sort(paths)
+		for _, path := range slices.Compact(paths) {
+			if c := who.changeAt(before, after, path); c.Gained|c.Lost|c.Kept != 0 {
 				changes = append(changes, c)
 			}
 		}
 	}
-	return changes
+	return changes, nil
 }
 
 func changed(before, after Op) (gained, lost Op) { return after &^ before, before &^ after }
 
-// nearest returns what was found at the closest prefix above path, nothing if there is none. The rules for everything do
-// not reach what is reserved.
-func nearest(byPath map[string]RightChange, path string) RightChange {
-	for i := strings.LastIndexByte(path, '/'); i > 0; i = strings.LastIndexByte(path[:i], '/') {
-		if r, ok := byPath[path[:i]]; ok {
-			return r
-		}
+// changeAt returns what changes for s at a prefix, and does not follow from the one above it.
+func (s subject) changeAt(before, after *Policy, path string) RightChange {
+	var gainedAbove, lostAbove Op
+	if path != "/" && path != "/.sys" { // the rules for everything do not reach what is reserved
+		above := cmp.Or(path[:strings.LastIndexByte(path, '/')], "/")
+		gainedAbove, lostAbove = changed(s.at(before, above), s.at(after, above))
 	}
-	if path == "/" || record.Reserved(path) {
-		return RightChange{}
-	}
-	return byPath["/"]
-}
-
-// prefixes returns every path that a rule of any of the policies is about, and "/", ascending.
-func prefixes(policies ...*Policy) []string {
-	all := map[string]bool{"/": true}
-	for _, p := range policies {
-		for path := range p.orNone().byPath {
-			all[path] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(all))
+	has := s.at(after, path)
+	gained, lost := changed(s.at(before, path), has)
+	return RightChange{s.name, path, gained &^ gainedAbove, lost &^ lostAbove, has & lostAbove}
 }
 
 // subject is an identity or a name in certificates.
@@ -130,30 +128,48 @@ type ReadLoss struct {
 
 // ReadLosses returns the rights to read that a change of the policy takes away, those to the most paths first. A right to read
 // where nothing exists is no loss. Live has each path that exists once, at a prefix below which neither policy has a rule for it:
-// the longer ClosestRule of the two, or a longer prefix. The cost grows with the number of prefixes times that of readers.
+// the longer ClosestRule of the two, or a longer prefix.
 func ReadLosses(before, after *Policy, live map[string]Live) []ReadLoss {
+	losses, _ := ReadLossesContext(context.Background(), before, after, live) // only its context can make it fail
+	return losses
+}
+
+// ReadLossesContext is ReadLosses, but ends with ctx. The cost grows with the prefixes that each reader loses.
+func ReadLossesContext(ctx context.Context, before, after *Policy, live map[string]Live) ([]ReadLoss, error) {
 	var each []*ReadLoss
-	paths := slices.Sorted(maps.Keys(live))
+	rules, paths := compareRules(before, after), slices.Sorted(maps.Keys(live))
+	selfRules := slices.DeleteFunc(slices.Clone(before.orNone().file.Rules), func(r Rule) bool { return !hasSelf(r.Path) })
 	for _, who := range subjects(before, after) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if who.peer(before) != 0 && who.peer(after) == 0 && after.Live(who.key) {
 			each = append(each, &ReadLoss{Who: []string{who.name}})
 		}
+		loses := func(path string) bool { return who.reads(before, path) && !who.reads(after, path) }
+		var affected []string
+		for _, prefix := range rules.changedFor(who) {
+			if loses(prefix) {
+				affected = append(affected, coveredBy(prefix, paths)...)
+			}
+		}
+		slices.Sort(affected)
 		lost := map[string]*ReadLoss{}
-		for _, path := range paths {
-			if !who.reads(before, path) || who.reads(after, path) {
+		for _, path := range slices.Compact(affected) {
+			if !loses(path) {
 				continue
 			}
 			from := who.readsFrom(before, path)
 			l := lost[from]
 			if l == nil {
-				l = &ReadLoss{Who: []string{who.name}, Prefix: before.selfRule(who.name, from)}
+				l = &ReadLoss{Who: []string{who.name}, Prefix: selfRule(selfRules, who.name, from)}
 				lost[from] = l
 				each = append(each, l)
 			}
 			l.add(live[path])
 		}
 	}
-	return mergeLosses(each)
+	return mergeLosses(each), nil
 }
 
 // readsFrom returns the highest prefix of a path that who may read, below "/": of everything the parts say more than the sum.
@@ -171,10 +187,10 @@ func (l *Live) add(more Live) {
 	l.Unseen += more.Unseen
 }
 
-// selfRule returns the path with {self} of the rule that is about path for an alias; path, if there is none.
-func (p *Policy) selfRule(alias, path string) string {
-	for _, r := range p.file.Rules {
-		if hasSelf(r.Path) && expandSelf(r.Path, alias) == path {
+// selfRule returns the path of the first of these rules with {self} that is about path for an alias; path, if there is none.
+func selfRule(rules []Rule, alias, path string) string {
+	for _, r := range rules {
+		if expandSelf(r.Path, alias) == path {
 			return r.Path
 		}
 	}

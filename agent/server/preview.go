@@ -65,7 +65,7 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		return err
 	}
 	if r.Msg.GetRights() {
-		if err := v.sendRights(); err != nil {
+		if err := v.sendRights(ctx); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,10 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		return err
 	}
 	v.out.message.Expelled, v.out.message.ReturningReaders = v.expelled(), inforce.ReturningReaders(v.now, v.next)
-	losses := acl.ReadLosses(v.now, v.next, live)
+	losses, err := acl.ReadLossesContext(ctx, v.now, v.next, live)
+	if err != nil {
+		return err
+	}
 	for _, l := range losses {
 		v.out.message.ReadLosses = append(v.out.message.ReadLosses, &apiv1.ReadLoss{Subjects: l.Who, Lost: livePaths(l.Prefix, l.Live)})
 		if err := v.out.added(len(l.Prefix) + len(l.Who)*acl.MaxAlias); err != nil {
@@ -153,8 +156,12 @@ func (v *preview) sendChange(c crdtstore.PathChange) error {
 	return v.out.added(len(c.Path))
 }
 
-func (v *preview) sendRights() error {
-	for _, r := range acl.Diff(v.now, v.next) {
+func (v *preview) sendRights(ctx context.Context) error {
+	changes, err := acl.DiffContext(ctx, v.now, v.next)
+	if err != nil {
+		return err
+	}
+	for _, r := range changes {
 		change := &apiv1.RightChange{Subject: r.Subject, Path: r.Path, Gained: uint32(r.Gained), Lost: uint32(r.Lost), Kept: uint32(r.Kept)}
 		v.out.message.Rights = append(v.out.message.Rights, change)
 		if err := v.out.added(len(r.Path)); err != nil {
