@@ -46,7 +46,8 @@ its deploys. It adds up to 500 keep lines for that, and none with --drop or a ne
 
 A file without a serial, such as one from git, may lack the current keep lines: they are carried
 over. If the policy runs short of room, they are pruned with a warning, history first. To remove
-keep lines yourself, apply an edited copy from ` + "`syncagent acl show`" + `.
+keep lines yourself, apply an edited copy from ` + "`syncagent acl show`" + `. With --drop, a warning names
+the paths that only carried lines keep.
 
 If the policy was changed on both sides of a network partition, apply a file with the changes of
 both to clear the alarm. Add --merge if you leave some of them out on purpose.

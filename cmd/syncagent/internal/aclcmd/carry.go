@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
@@ -22,6 +24,8 @@ type carried struct {
 	keeps   []acl.Keep
 	surplus surplusLines // overrides the comments of the text in force
 	exempt  int          // lines that do not count towards historyCeiling, or they would end all history once enough had piled up
+
+	unshielded []*apiv1.PathChange // with --drop: what the file would change without these lines
 }
 
 // carryKeeps adds the keep lines in force to the completed text of a written file, unless that has a serial or is an edited copy.
@@ -35,11 +39,15 @@ func (p *change) carryKeeps(ctx context.Context, env *cli.Env, written, text []b
 	}
 	p.carried.surplus = surplusLines{}
 	p.carried.surplus.read(p.now.Text, p.now.File)
-	lines := p.missingLines(bare.next)
+	lines := p.linesInForce(bare.next.Lacks(p.now.File).Keeps)
 	if len(lines) == 0 {
 		return text, nil
 	}
-	e, err := preview(ctx, env, bare, previewOptions{voided: true})
+	options := previewOptions{voided: true}
+	if o.drop {
+		options.changes = &p.carried.unshielded
+	}
+	e, err := preview(ctx, env, bare, options)
 	knowsAuthors := p.now.Branch != "" && (err == nil || api.CodeOf(err) == api.CodeBadRequest)
 	if !knowsAuthors && bare.revokesMore() {
 		env.Warn("cannot tell which `keep` lines are for the revoked keys, so none is carried over")
@@ -67,11 +75,13 @@ func (p *change) carryKeeps(ctx context.Context, env *cli.Env, written, text []b
 	return p.carried.add(text, lines.prune(env, bare, need)), nil
 }
 
-// missingLines returns the keep lines in force that a text lacks.
-func (p *change) missingLines(next *acl.File) carriedLines {
-	lines := carriedLines{}
-	for _, k := range next.Lacks(p.now.File).Keeps {
-		asked, marked := p.carried.surplus[k]
+// linesInForce returns these keep lines as the text in force has them.
+func (p *change) linesInForce(keeps []acl.Keep) carriedLines {
+	lines, surplus := carriedLines{}, surplusLines{}
+	surplus.read(p.now.Text, p.now.File)
+	for _, k := range keeps {
+		k.Line = 0
+		asked, marked := surplus[k]
 		lines[k] = &carriedLine{keep: k, history: marked && len(asked) == 0, use: useCurrent} // until the agent says otherwise
 	}
 	source := strings.Split(string(p.now.Text), "\n")
@@ -145,5 +155,26 @@ func (c *carried) note(env *cli.Env, next *acl.File) {
 	if n := len(c.keeps) - len(next.Lacks(&acl.File{Keeps: c.keeps}).Keeps); n > 0 {
 		env.Note("%s of the policy in force will be carried over; to remove such lines, apply an edited copy from `syncagent acl show`",
 			api.Counted(n, "`keep` line"))
+	}
+}
+
+// maxShielded bounds the paths that warnOfShielded names. The admin looks for a certain one, so a few examples would not do.
+const maxShielded = 1000
+
+// warnOfShielded names the paths that --drop leaves alone only because of carried lines. The admin may have deleted such a line from
+// the file on purpose. E is the effect of the settled text.
+func (c *carried) warnOfShielded(env *cli.Env, e *effect) {
+	going := e.current()
+	var shielded pathCount
+	for _, change := range c.unshielded {
+		version, _, err := record.ParseVersion(cmp.Or(change.GetLost(), change.GetUndeleted()))
+		if err != nil || going[version] { // a change without a version voids nothing
+			continue
+		}
+		shielded.addUpTo(maxShielded, change)
+	}
+	if shielded.count > 0 {
+		env.Warn("--drop leaves %s unchanged that only carried `keep` lines keep%s", api.Counted(shielded.count, "path"), shielded.where())
+		env.Hint("to drop such a value, delete its `keep` line from the output of `syncagent acl show`, and apply that copy with --drop")
 	}
 }

@@ -25,7 +25,7 @@ const (
 	useCurrent                   // a path would change without it
 )
 
-// carriedLine is a keep line of the text in force that a file lacks.
+// carriedLine is a keep line of the text in force that a change takes over.
 type carriedLine struct {
 	keep    acl.Keep
 	text    string // with its comment
@@ -35,7 +35,9 @@ type carriedLine struct {
 	hides   []acl.Keep // it must outlast these lines, or a deleted value would return
 }
 
-func (l *carriedLine) onlyHistory() bool { return l.history && l.use != useCurrent }
+func (l *carriedLine) changesNoPath() bool { return l.use != useCurrent }
+
+func (l *carriedLine) onlyHistory() bool { return l.history && l.changesNoPath() }
 
 func (l *carriedLine) size() int { return len(l.text) + len("\r\n") }
 
@@ -47,6 +49,20 @@ type demand struct{ current, history int }
 func (lines carriedLines) covering(v record.Version) []*carriedLine {
 	both := []*carriedLine{lines[acl.Keep{Version: v}], lines[wholeWrite(v)]}
 	return slices.DeleteFunc(both, func(l *carriedLine) bool { return l == nil })
+}
+
+func (lines carriedLines) keeps() []acl.Keep { return slices.Collect(maps.Keys(lines)) }
+
+// leastUsefulFirst returns the unused lines first, and then the oldest.
+func (lines carriedLines) leastUsefulFirst() []*carriedLine {
+	return slices.SortedFunc(maps.Values(lines), func(a, b *carriedLine) int {
+		return cmp.Or(cmp.Compare(min(a.use, useSuperseded), min(b.use, useSuperseded)), newerFirst(b.keep, a.keep))
+	})
+}
+
+// hiddenBy reports whether l still has to hide another of the lines.
+func (lines carriedLines) hiddenBy(l *carriedLine) bool {
+	return slices.ContainsFunc(l.hides, func(k acl.Keep) bool { return k != l.keep && lines[k] != nil })
 }
 
 // weigh finds the use of each line from the effect that the change has without them. It returns what the change needs beside them.
@@ -100,8 +116,7 @@ func (lines carriedLines) prune(env *cli.Env, bare *change, need demand) []*carr
 		r.remove(func(l *carriedLine) bool { return l.use == useNone }, func() bool { return short() || r.lacksRoom(acl.MaxKeeps/2) },
 			"versions that this host no longer has, or that a rule allows")
 	}
-	r.remove(func(l *carriedLine) bool { return l.use != useCurrent }, full,
-		"superseded versions; a host that still runs one of them behind a stopped change loses that file")
+	r.remove((*carriedLine).changesNoPath, full, prunedSuperseded)
 	if full() { // all of them go, because --keep may need fewer lines if it takes whole writes
 		r.remove(func(*carriedLine) bool { return true }, func() bool { return true }, "current values, which need --keep again")
 	}
@@ -122,11 +137,7 @@ func (s surplusLines) splitOrPrune(env *cli.Env, p *change, voided []voidedVersi
 	if len(pruned) == 0 {
 		return err
 	}
-	text, err := acl.RemoveKeeps(p.text, pruned)
-	if err != nil {
-		return err
-	}
-	if err := p.replace(text); err != nil {
+	if err := p.removeKeeps(pruned); err != nil {
 		return err
 	}
 	for _, k := range pruned {
@@ -135,6 +146,8 @@ func (s surplusLines) splitOrPrune(env *cli.Env, p *change, voided []voidedVersi
 	warnOfPruned(env, len(pruned), "writes of which only a part would stay; all of their values need --keep again")
 	return s.split(p, voided, going)
 }
+
+const prunedSuperseded = "superseded versions; a host that still runs one of them behind a stopped change loses that file"
 
 func warnOfPruned(env *cli.Env, lines int, what string) {
 	env.Warn("the policy is short of room, so this prunes %s for %s", api.Counted(lines, "`keep` line"), what)
@@ -158,14 +171,11 @@ func (r *pruner) lacksRoom(more int) bool {
 	return r.own+len(r.lines)+more > acl.MaxKeeps || r.size+more*markedLineSize > acl.MaxText-spareText/2
 }
 
-// remove takes out matching lines for as long as that is needed: unused ones first, and then the oldest.
+// remove takes out matching lines for as long as that is needed.
 func (r *pruner) remove(matches func(*carriedLine) bool, needed func() bool, what string) {
-	candidates := slices.SortedFunc(maps.Values(r.lines), func(a, b *carriedLine) int {
-		return cmp.Or(cmp.Compare(min(a.use, useSuperseded), min(b.use, useSuperseded)), newerFirst(b.keep, a.keep))
-	})
+	candidates := r.lines.leastUsefulFirst()
 	for _, l := range candidates {
-		hides := slices.ContainsFunc(l.hides, func(k acl.Keep) bool { return k != l.keep && r.lines[k] != nil })
-		if hides || !matches(l) || !needed() {
+		if r.lines.hiddenBy(l) || !matches(l) || !needed() {
 			continue
 		}
 		delete(r.lines, l.keep)

@@ -21,12 +21,16 @@ const (
 )
 
 // keepRoom counts the keep lines that a text has, and those that it can still take.
-type keepRoom struct{ used, free int }
+type keepRoom struct {
+	used, free int
+	size       int // of the text, in bytes
+}
 
-func roomIn(text []byte, parsed *acl.File) keepRoom {
+func roomIn(text []byte, parsed *acl.File) keepRoom { return roomWith(len(parsed.Keeps), len(text)) }
+
+func roomWith(used, size int) keepRoom {
 	line := len("keep     \r\n") + len(acl.Keep{}.String())
-	used := len(parsed.Keeps)
-	return keepRoom{used: used, free: max(0, min(acl.MaxKeeps-used, (acl.MaxText-spareText-len(text))/line))}
+	return keepRoom{used: used, size: size, free: max(0, min(acl.MaxKeeps-used, (acl.MaxText-spareText-size)/line))}
 }
 
 // routine reports whether the admin has asked for no loss, and distrusts no key. Without a policy in force, the admin keys were just replaced.
@@ -46,15 +50,7 @@ func (o lossOptions) keepLost(env *cli.Env, p *change, e *effect) ([]byte, error
 	p.rescued = slices.Concat(e.lost.lines("--drop cannot be combined with --keep, so it would also lose %s", "live value"),
 		e.undeleted.lines("--drop would also bring back %s", "deleted value"))
 	room := roomIn(p.text, p.next)
-	keeps := e.voided.covering(versions)
-	// Whole writes include superseded versions, which the admin may want void, and which may need more lines than they save.
-	exact := !o.routine(p) && len(versions) <= room.free
-	if exact || len(keeps) > len(versions) {
-		keeps = nil
-		for _, v := range versions {
-			keeps = append(keeps, acl.Keep{Version: v})
-		}
-	}
+	keeps := o.linesForLost(p, e)
 	text, err := acl.AddKeeps(p.text, keeps)
 	switch {
 	case err != nil: // the text is valid, so only its limits can refuse the lines
@@ -65,6 +61,21 @@ func (o lossOptions) keepLost(env *cli.Env, p *change, e *effect) ([]byte, error
 		env.Note("kept %s", api.Counted(e.lost.count, "value"))
 	}
 	return surplusOf(keeps, versions).mark(text)
+}
+
+// linesForLost returns the lines that keepLost adds.
+func (o lossOptions) linesForLost(p *change, e *effect) []acl.Keep {
+	versions := slices.Concat(e.lost.versions, e.undeleted.versions)
+	keeps := e.voided.covering(versions)
+	// Whole writes include superseded versions, which the admin may want void, and which may need more lines than they save.
+	exact := !o.routine(p) && len(versions) <= roomIn(p.text, p.next).free
+	if exact || len(keeps) > len(versions) {
+		keeps = nil
+		for _, v := range versions {
+			keeps = append(keeps, acl.Keep{Version: v})
+		}
+	}
+	return keeps
 }
 
 // keepHistory adds keep lines for the versions that would still become void, so that `restore` can undo a deploy. The current values

@@ -20,7 +20,7 @@ import (
 // keepVoided adds keep lines for the versions that would become void. Superseded ones get at most half of the room that the current ones
 // leave, so that the next key can be revoked too.
 func keepVoided(env *cli.Env, p *change, e *effect) ([]byte, error) {
-	current, older := splitLines(e.voided.newestFirst(), func(l *keepLine) bool { return l.current > 0 })
+	current, older := e.voided.currentAndOlder()
 	room := roomIn(p.text, p.next)
 	free := room.free - len(current)
 	if free < 0 {
@@ -42,6 +42,12 @@ func keepVoided(env *cli.Env, p *change, e *effect) ([]byte, error) {
 		}
 	}
 	return acl.AddKeeps(p.text, kept.keeps)
+}
+
+// makeRoomForVoided makes room for keepVoided: for all current versions, and for as many superseded ones as reserveLines would hold.
+func makeRoomForVoided(ctx context.Context, env *cli.Env, p *change, e *effect) error {
+	current, older := e.voided.currentAndOlder()
+	return p.makeRoom(ctx, env, keptBy(current).keeps, keptBy(older[:min(len(older), reserveLines/2)]).keeps)
 }
 
 // cannotKeepAll explains an error that has stopped --keep-all before anything was signed.

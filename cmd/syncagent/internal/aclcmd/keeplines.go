@@ -101,6 +101,11 @@ func (v *voidedVersions) newestFirst() []*keepLine {
 	return slices.Concat(others, renewals)
 }
 
+// currentAndOlder returns the lines that cover a current version, and the others, each in the order of newestFirst.
+func (v *voidedVersions) currentAndOlder() (current, older []*keepLine) {
+	return splitLines(v.newestFirst(), func(l *keepLine) bool { return l.current > 0 })
+}
+
 func newerFirst(a, b acl.Keep) int { return b.Version.Compare(a.Version) }
 
 func splitLines(lines []*keepLine, matches func(*keepLine) bool) (matching, others []*keepLine) {

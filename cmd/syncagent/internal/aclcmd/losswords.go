@@ -105,14 +105,16 @@ type pathCount struct {
 	versions      []record.Version
 }
 
-func (l *pathCount) add(change *apiv1.PathChange) {
+func (l *pathCount) add(change *apiv1.PathChange) { l.addUpTo(maxExamples, change) }
+
+func (l *pathCount) addUpTo(examples int, change *apiv1.PathChange) {
 	l.count++
 	if change.GetThen() != nil {
 		l.older++
 	}
 	if p := change.GetPath(); p == "" {
 		l.hidden++
-	} else if len(l.examples) < maxExamples {
+	} else if len(l.examples) < examples {
 		l.examples = append(l.examples, p)
 	}
 }

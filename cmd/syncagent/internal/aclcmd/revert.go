@@ -69,7 +69,7 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 				return nil, err
 			}
 		}
-		text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
+		text, lasting, err = p.inheritSince(ctx, env, text, signed)
 		if errors.Is(err, acl.ErrTooManyKeeps) {
 			return nil, api.Errorf(api.CodeTooLarge, "the two policies together have %w", err).
 				WithHint("copy the rules of `syncagent acl show %d` into the output of `syncagent acl show`, and apply that", signed.Serial)
@@ -104,7 +104,8 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 
 // inheritSince adds the lasting lines of the text in force to an earlier one. That includes the retirements of keys whose lines an admin
 // has deleted since: only the texts in between still have them.
-func inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier, inForce *acl.Signed) ([]byte, acl.Lasting, error) {
+func (p *change) inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier *acl.Signed) ([]byte, acl.Lasting, error) {
+	inForce := p.now.Signed
 	log, err := askLog(ctx, env)
 	if err != nil {
 		return nil, acl.Lasting{}, err
@@ -138,7 +139,13 @@ func inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier, inFor
 			delete(deleted, r.Key)
 		}
 	}
-	return acl.Inherit(text, &from)
+	from.Keeps = nil
+	text, lasting, err := acl.Inherit(text, &from)
+	if err != nil {
+		return nil, lasting, err
+	}
+	text, err = p.withKeeps(ctx, env, text, earlier.File.Lacks(inForce.File).Keeps)
+	return text, lasting, err
 }
 
 // resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy

@@ -73,7 +73,8 @@ new key with its groups. It can keep the old name. Uncomment its test lines, whi
 has turned into comments. An invited host needs only the new invitation, and its groups again.
 
 A policy has room for 10,000 keep lines. --keep-all needs one for each write, and gives superseded
-versions at most half of the free room. If the current ones do not fit, it changes nothing.`,
+versions at most half of the free room. If room is short, earlier lines of superseded versions are
+pruned with a warning. If the current versions still do not fit, the command changes nothing.`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
@@ -249,7 +250,11 @@ func lastRevoked(ctx context.Context, env *cli.Env, p *cli.Policy, word string) 
 
 // revokeText returns the text that revokes a key, or nil if the text in force already does all of that.
 func revokeText(ctx context.Context, env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
-	text, err := acl.Revoke(text, key, keeps)
+	text, err := withRoomForReviewed(ctx, env, p, text, key, keeps)
+	if err != nil {
+		return nil, err
+	}
+	text, err = acl.Revoke(text, key, keeps)
 	room := roomIn(p.now.Text, p.now.File)
 	if err != nil && len(keeps) > room.free {
 		return nil, room.refuse("nothing is changed", len(keeps),
@@ -271,6 +276,23 @@ func revokeText(ctx context.Context, env *cli.Env, p *change, text []byte, key r
 		env.Note("warning: a test of the policy fails now: %s", f)
 	}
 	return text, nil
+}
+
+// withRoomForReviewed returns the text without the keep lines that must make way for those of --keep.
+func withRoomForReviewed(ctx context.Context, env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
+	needed := p.now.File.Lacks(&acl.File{Keeps: keeps}).Keeps
+	if len(needed) == 0 {
+		return text, nil
+	}
+	revoking, err := acl.Revoke(text, key, nil)
+	if err != nil {
+		return nil, err
+	}
+	pruned, err := p.linesToPrune(ctx, env, acl.SetHeader(revoking, p.network, p.serial), needed, nil)
+	if err != nil || len(pruned) == 0 {
+		return text, err
+	}
+	return acl.RemoveKeeps(text, pruned)
 }
 
 // writtenJSON is a line of revoke --since.

@@ -21,12 +21,25 @@ func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, opti
 		}
 	}
 	release := func(env *cli.Env, p *change, e *effect) ([]byte, error) { return loss.withoutSurplus(ctx, env, p, e) }
+	// Pruning is no step of its own: a preview after it would list the pruned versions among those to keep.
+	keepAll := func(env *cli.Env, p *change, e *effect) ([]byte, error) {
+		if err := makeRoomForVoided(ctx, env, p, e); err != nil {
+			return nil, err
+		}
+		return keepVoided(env, p, e)
+	}
+	keep := func(env *cli.Env, p *change, e *effect) ([]byte, error) {
+		if err := p.makeRoom(ctx, env, loss.linesForLost(p, e), nil); err != nil {
+			return nil, err
+		}
+		return loss.keepLost(env, p, e)
+	}
 	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts}
 	switch {
 	case loss.keepAll:
-		steps = append(steps, keepVoided)
+		steps = append(steps, keepAll)
 	case loss.keep:
-		steps = append(steps, dropUnreviewed, release, loss.keepLost)
+		steps = append(steps, dropUnreviewed, release, keep)
 	default:
 		steps = append(steps, dropUnreviewed, release)
 	}
@@ -45,6 +58,9 @@ func settle(ctx context.Context, env *cli.Env, p *change, loss lossOptions, opti
 		e, err = preview(ctx, env, p, options)
 	}
 	p.carried.note(env, p.next)
+	if err == nil {
+		p.carried.warnOfShielded(env, e)
+	}
 	return e, err
 }
 

@@ -78,6 +78,9 @@ func releaseSurplus(ctx context.Context, env *cli.Env, p *change, o lossOptions,
 	if onlyCurrent && !slices.ContainsFunc(current, func(v record.Version) bool { return going[v] }) {
 		return nil
 	}
+	if err := lines.makeRoomForParts(ctx, env, p, bare.voided.all, going); err != nil {
+		return err
+	}
 	return lines.splitOrPrune(env, p, bare.voided.all, going)
 }
 
@@ -174,21 +177,40 @@ func (s surplusLines) ending(voided []voidedVersion, going map[record.Version]bo
 	return ended
 }
 
-// split replaces each line that covers a version which goes. What was asked for stays, as do the other current versions.
-func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.Version]bool) error {
-	ended := s.ending(voided, going)
-	var asked, others []acl.Keep
-	for line, indexes := range ended {
+// parts returns single lines for the versions of these lines that stay: those that were asked for, and the other current ones.
+func (s surplusLines) parts(voided []voidedVersion, going map[record.Version]bool) (asked, others []acl.Keep) {
+	for line, indexes := range s {
 		for i := range indexes {
 			line.Version.Index = i
 			asked = append(asked, acl.Keep{Version: line.Version})
 		}
 	}
 	for _, v := range voided {
-		if ended.isSurplus(v.version) && !v.superseded && !going[v.version] {
+		if s.isSurplus(v.version) && !v.superseded && !going[v.version] {
 			others = append(others, acl.Keep{Version: v.version})
 		}
 	}
+	return asked, others
+}
+
+// makeRoomForParts makes room for split.
+func (s surplusLines) makeRoomForParts(ctx context.Context, env *cli.Env, p *change, voided []voidedVersion, going map[record.Version]bool) error {
+	ended := s.ending(voided, going)
+	text, err := acl.RemoveKeeps(p.text, ended.keeps())
+	if err != nil {
+		return err
+	}
+	pruned, err := p.linesToPrune(ctx, env, text, slices.Concat(ended.parts(voided, going)), nil)
+	if err != nil {
+		return err
+	}
+	return p.removeKeeps(pruned)
+}
+
+// split replaces each line that covers a version which goes by its parts.
+func (s surplusLines) split(p *change, voided []voidedVersion, going map[record.Version]bool) error {
+	ended := s.ending(voided, going)
+	asked, others := ended.parts(voided, going)
 	text, err := acl.RemoveKeeps(p.text, ended.keeps())
 	if err != nil {
 		return err
