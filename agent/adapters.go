@@ -133,7 +133,7 @@ func listenConfig(c *config.Config) listen.Config {
 
 // serverSettings returns the settings that a running server takes.
 func serverSettings(c *config.Config) server.Settings {
-	return server.Settings{Requests: c.Limits.Requests, Watches: c.Limits.Watches, LogRequests: c.Log.Requests}
+	return server.Settings{Requests: c.Limits.Requests, Watches: c.Limits.Watches, LogRequests: c.Log.Requests, LogPaths: c.Log.Paths}
 }
 
 // indexConfigs returns the indexes of the configuration.

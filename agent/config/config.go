@@ -192,8 +192,10 @@ type LogConfig struct {
 	Levels LevelsConfig `yaml:"levels"`
 	// auto (text on a terminal, JSON otherwise), text or json.
 	Format string `yaml:"format" default:"auto" oneof:"auto text json"`
-	// Access log: a line at level info for each API request: caller, method, duration and result. Paths and values are never logged.
+	// Access log: a line at level info for each API request: caller, method, duration and result. Values are never logged.
 	Requests bool `yaml:"requests" reload:"true"`
+	// Turns on the access log, and adds the paths or prefixes that each request names. Anyone who can read the log then sees these names.
+	Paths bool `yaml:"paths" reload:"true" newer:"true"`
 }
 
 // LevelsConfig has log levels of single parts. Empty ones are that of LogConfig.

@@ -153,8 +153,8 @@ type route struct {
 // routesBelow are the calls by plain HTTP, by the prefix of their URLs.
 func (s *Server) routesBelow() map[string]route {
 	return map[string]route{
-		kv.RawPrefix:  {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.serveRaw) }},
-		listPrefix:    {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.serveList) }},
+		kv.RawPrefix:  {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, kv.RawPrefix, s.serveRaw) }},
+		listPrefix:    {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, listPrefix, s.serveList) }},
 		watchPrefix:   {callers, s.rawWatch},
 		profilePrefix: {control("a profile"), profile},
 	}

@@ -31,7 +31,7 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 		if kv.OnlyPut(all[i]) != nil {
 			method = "KV/Put"
 		}
-		s.answered(ctx, method, false, err, time.Since(start))
+		s.answered(ctx, method, s.pathsToLog(all[i]), false, err, time.Since(start))
 		results[i] = writeResult(written, err)
 	}
 	requests := &s.quotaOf(ctx).requests

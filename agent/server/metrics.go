@@ -118,9 +118,9 @@ func asFloat(b bool) float64 {
 	return 0
 }
 
-// answered counts and logs a request. The log names neither values nor paths, so it has the text of an error only where
-// nothing else tells the reason.
-func (s *Server) answered(ctx context.Context, method string, stream bool, err error, took time.Duration) {
+// answered counts and logs a request. The log names no values, and no paths but those of pathsToLog, so it has the text of an
+// error only where nothing else tells the reason.
+func (s *Server) answered(ctx context.Context, method string, paths []string, stream bool, err error, took time.Duration) {
 	e, code := kv.ErrorOf(err), "ok"
 	if e != nil {
 		code = string(e.Code)
@@ -135,7 +135,7 @@ func (s *Server) answered(ctx context.Context, method string, stream bool, err e
 	}
 	if err == nil {
 		if s.log.Enabled(ctx, level) {
-			s.log.LogAttrs(ctx, level, "api request", slog.String("method", method), slog.String("caller", access.CallerOf(ctx).Name), slog.Duration("took", took))
+			s.log.LogAttrs(ctx, level, "api request", requestAttrs(ctx, method, paths, took)...)
 		}
 		return
 	}
@@ -143,7 +143,7 @@ func (s *Server) answered(ctx context.Context, method string, stream bool, err e
 	case api.CodeInternal, api.CodeCorrupt, api.CodeDiskFull, api.CodeClock:
 		level = slog.LevelError
 	}
-	attrs := []slog.Attr{slog.String("method", method), slog.String("caller", access.CallerOf(ctx).Name), slog.Duration("took", took), slog.String("code", string(e.Code))}
+	attrs := append(requestAttrs(ctx, method, paths, took), slog.String("code", string(e.Code)))
 	if e.Code == api.CodeInternal {
 		attrs = append(attrs, slog.String("error", e.Message))
 	}
@@ -167,7 +167,7 @@ func (o observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err == nil {
 			response, err = next(ctx, r)
 		}
-		o.s.answered(ctx, methodOf(r.Spec()), false, err, time.Since(start))
+		o.s.answered(ctx, methodOf(r.Spec()), o.s.pathsToLog(r.Any()), false, err, time.Since(start))
 		if err != nil {
 			return nil, toConnect(o.s.explain(ctx, err))
 		}
@@ -184,10 +184,11 @@ func (o observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) connec
 	return func(ctx context.Context, c connect.StreamingHandlerConn) error {
 		start := time.Now()
 		err := o.ruleOf(c.Spec())(access.CallerOf(ctx), o.s.service.Store.Policy())
+		stream := &notingPaths{StreamingHandlerConn: knownOnly{c}, pathsOf: o.s.pathsToLog}
 		if err == nil {
-			err = next(ctx, knownOnly{c})
+			err = next(ctx, stream)
 		}
-		o.s.answered(ctx, methodOf(c.Spec()), true, err, time.Since(start))
+		o.s.answered(ctx, methodOf(c.Spec()), stream.paths, true, err, time.Since(start))
 		if err != nil {
 			return toConnect(o.s.explain(ctx, err))
 		}

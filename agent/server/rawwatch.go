@@ -37,7 +37,7 @@ func (s *Server) rawWatch(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	line := &eventLine{w: w, events: acceptsEvents(r)}
 	err := s.serveWatch(r, line)
-	s.answered(r.Context(), "raw watch", true, err, time.Since(start))
+	s.answered(r.Context(), "raw watch", s.rawPathsToLog(r, watchPrefix), true, err, time.Since(start))
 	if err != nil && r.Context().Err() == nil {
 		line.fail(err)
 	}

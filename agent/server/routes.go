@@ -136,8 +136,8 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 	writeHTTPError(w, err)
 }
 
-// raw answers a request of plain HTTP by serve.
-func (s *Server) raw(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter, *http.Request) error) {
+// raw answers a request of plain HTTP below a route by serve.
+func (s *Server) raw(w http.ResponseWriter, r *http.Request, route string, serve func(http.ResponseWriter, *http.Request) error) {
 	start := time.Now()
 	err := serve(w, r)
 	cutOff := errors.Is(err, errCutOff)
@@ -149,7 +149,7 @@ func (s *Server) raw(w http.ResponseWriter, r *http.Request, serve func(http.Res
 	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete:
 		method = "raw " + strings.ToLower(r.Method)
 	}
-	s.answered(r.Context(), method, false, err, time.Since(start))
+	s.answered(r.Context(), method, s.rawPathsToLog(r, route), false, err, time.Since(start))
 	if cutOff {
 		panic(http.ErrAbortHandler)
 	}

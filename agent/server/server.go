@@ -55,6 +55,7 @@ type Options struct {
 type Settings struct {
 	Requests, Watches int  // answered at once, at most, for each quota; without any, all are refused
 	LogRequests       bool // at level info; failed ones are logged in any case
+	LogPaths          bool // logs requests too, with the paths that they name
 }
 
 // Server answers requests. It is safe for concurrent use.
@@ -74,6 +75,7 @@ type Server struct {
 	others      quota
 	challenges  limit // that wait for their answer
 	logRequests atomic.Bool
+	logPaths    atomic.Bool
 }
 
 // New returns a server whose streams end when stop does. Before Use it answers nothing but Status.
@@ -100,7 +102,8 @@ func (s *Server) Use(c Settings) {
 		q.requests.set(c.Requests)
 		q.watches.set(c.Watches)
 	}
-	s.logRequests.Store(c.LogRequests)
+	s.logRequests.Store(c.LogRequests || c.LogPaths)
+	s.logPaths.Store(c.LogPaths)
 }
 
 // Serve answers the callers on a listener of the API until ctx ends.
