@@ -37,6 +37,9 @@ func ParseSteps(words []string) (steps []string, err error) {
 		if err != nil || step == "" || strings.ContainsAny(step, " \t\n;") {
 			return nil, fmt.Errorf("step %q: want a host, a pattern such as web*, a number of hosts, a part such as 10%%, or all; a comma between two", word)
 		}
+		if strings.HasPrefix(step, "+") { // as in waves; no name begins with it
+			return nil, fmt.Errorf("step %q: a rollout counts all hosts that have the change, so list running totals such as 2,4,6", word)
+		}
 		steps = append(steps, step)
 	}
 	if len(steps) == 0 {

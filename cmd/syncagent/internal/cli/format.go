@@ -44,6 +44,8 @@ func ContentOf(e *apiv1.Entry) string {
 		return "not-arrived"
 	case e.GetDropped():
 		return "dropped"
+	case e.GetDeleted() && e.GetExpires() != nil: // a delete has no expiry
+		return "expired"
 	case e.GetDeleted():
 		return "deleted"
 	}

@@ -9,23 +9,25 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-type continueOptions struct{ probe string }
-
 // Continue returns the command `syncagent rollout continue`.
 func Continue(env *cli.Env) *cobra.Command {
-	var o continueOptions
+	var o stepOptions
 	cmd := &cobra.Command{
 		Use:   "continue PREFIX",
 		Short: "Resume an interrupted rollout",
 		Long: `Resume a rollout whose command was interrupted, on this or another host. It keeps its original
-steps, --hold and --step-timeout. --probe is not remembered, so pass it again.`,
+steps, --hold and --step-timeout. --probe and --key are not remembered, so pass them again.`,
 		RunE: cli.RunWith(env, runContinue, &o),
 	}
-	addProbe(cmd, &o.probe)
+	o.addFlags(cmd)
 	return cmd
 }
 
-func runContinue(ctx context.Context, env *cli.Env, args []string, o continueOptions) error {
+func runContinue(ctx context.Context, env *cli.Env, args []string, o stepOptions) error {
+	agent, err := o.signing.Agent(env)
+	if err != nil {
+		return err
+	}
 	s, err := openRollout(ctx, env, args[0])
 	if err != nil {
 		return err
@@ -34,5 +36,5 @@ func runContinue(ctx context.Context, env *cli.Env, args []string, o continueOpt
 		return api.Errorf(api.CodePrecondition, "%s takes the steps of this rollout", s.Host).
 			WithHint("interrupt the command there first; if that host is gone, try again in two minutes")
 	}
-	return takeSteps(ctx, env, s, o.probe)
+	return takeSteps(ctx, env, agent, s, o)
 }

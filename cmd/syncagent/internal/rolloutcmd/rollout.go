@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/statuscmd"
+	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/shell"
 	"syncagent/sync/trigger"
 )
@@ -82,16 +83,22 @@ func agentName(ctx context.Context, env *cli.Env) string {
 	return name
 }
 
-// addProbe adds the flag with the command that judges each step.
-func addProbe(cmd *cobra.Command, command *string) {
-	cmd.Flags().StringVar(command, "probe", "", "shell `COMMAND` that has to succeed on this host after each step; $SYNCAGENT_HOSTS names the hosts that have the change")
+// stepOptions are the options of the commands that take steps.
+type stepOptions struct {
+	signing writer.Options
+	probe   string // the command that judges each step
+}
+
+func (o *stepOptions) addFlags(cmd *cobra.Command) {
+	o.signing.AddKeyFlag(cmd)
+	cmd.Flags().StringVar(&o.probe, "probe", "", "shell `COMMAND` that has to succeed on this host after each step; $SYNCAGENT_HOSTS names the hosts that have the change")
 }
 
 // takeSteps drives a rollout to its end.
-func takeSteps(ctx context.Context, env *cli.Env, s *rollout.Status, probe string) error {
-	d := rollout.Steps{Client: env.Agent(), Who: agentName(ctx, env), Say: env.Note}
-	if probe != "" {
-		d.Probe = shellProbe(env, probe)
+func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollout.Status, o stepOptions) error {
+	d := rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note}
+	if o.probe != "" {
+		d.Probe = shellProbe(env, o.probe)
 	}
 	err := d.Take(ctx, s)
 	switch {
@@ -109,8 +116,9 @@ func takeSteps(ctx context.Context, env *cli.Env, s *rollout.Status, probe strin
 	case errors.Is(err, rollout.ErrOther):
 		return api.Errorf("error", "%w", err).WithHint("`syncagent rollout status %s` says who", shell.Quote(s.Prefix))
 	case ctx.Err() != nil:
+		quotedArgs := shell.Quote(s.Prefix) + o.signing.QuotedKeyFlag()
 		return api.Errorf("interrupted", "interrupted: the rollout stays where it is").
-			WithHint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", shell.Quote(s.Prefix), shell.Quote(s.Prefix))
+			WithHint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", quotedArgs, quotedArgs)
 	}
 	return mayNotWrite(s.Prefix, err)
 }

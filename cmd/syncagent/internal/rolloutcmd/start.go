@@ -5,19 +5,25 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/acl"
+	"syncagent/agent/api"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/sync/wave"
 )
 
 type startOptions struct {
 	rollout.Plan
-	from, probe    string
+	stepOptions
+	from           string
 	remove, dryRun bool
 	preview        valuediff.Options
 }
@@ -59,7 +65,7 @@ The exit code is 6 if the change was rolled back.`,
 	f.BoolVar(&o.remove, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
 	o.preview.AddFlags(cmd)
-	addProbe(cmd, &o.probe)
+	o.addFlags(cmd)
 	return cmd
 }
 
@@ -89,6 +95,10 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	if err != nil {
 		return err
 	}
+	agent, err := o.signing.Agent(env)
+	if err != nil {
+		return err
+	}
 	found, err := writer.ChangesFrom(ctx, env, prefix, o.from, o.remove)
 	if err != nil {
 		return err
@@ -100,6 +110,9 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return nil
 	}
 	if err := rollout.Check(ctx, env.Agent(), prefix, changes); err != nil {
+		return err
+	}
+	if err := checkNamedHosts(ctx, env, o.Steps); err != nil {
 		return err
 	}
 	if o.preview.Diff {
@@ -119,11 +132,37 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	if o.dryRun {
 		return nil
 	}
-	s, err := rollout.Begin(ctx, env.Agent(), prefix, agentName(ctx, env), o.Plan, changes)
+	s, err := rollout.Begin(ctx, agent, prefix, agentName(ctx, env), o.Plan, changes)
 	if err != nil {
 		return mayNotWrite(prefix, err)
 	}
-	return takeSteps(ctx, env, s, o.probe)
+	return takeSteps(ctx, env, agent, s, o.stepOptions)
+}
+
+// checkNamedHosts refuses a step that names no member. Only the rollout itself can tell whether a member can take part.
+func checkNamedHosts(ctx context.Context, env *cli.Env, steps []string) error {
+	named := slices.DeleteFunc(slices.Clone(steps), func(step string) bool {
+		_, counts, _ := wave.Size(step, 1) // ParseSteps has checked it
+		return counts
+	})
+	if len(named) == 0 {
+		return nil
+	}
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // a caller may not see the policy; the first step checks the names too
+	}
+	for _, step := range named {
+		means := func(host acl.Identity) bool {
+			matches, _ := path.Match(step, host.Alias)
+			return matches || host.MayBeCalled(step) || host.Key.String() == step
+		}
+		if !slices.ContainsFunc(policy.Members(), means) {
+			return api.Errorf(api.CodePrecondition, "step %q: no connected host of this name, and none in the policy", step).
+				WithHint("nothing was written; `syncagent hosts` lists the names")
+		}
+	}
+	return nil
 }
 
 func printDiffs(ctx context.Context, printer valuediff.Printer, changes writer.Changes) (err error) {

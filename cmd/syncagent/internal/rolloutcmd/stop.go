@@ -8,19 +8,27 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
 )
 
 // Stop returns the command `syncagent rollout stop`.
 func Stop(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var o writer.Options
+	cmd := &cobra.Command{
 		Use:   "stop PREFIX",
 		Short: "Abort a rollout and roll back its change",
 		Long:  "Abort a rollout and roll back its change: all hosts get their old files again.",
-		RunE:  cli.Run(env, runStop),
+		RunE:  cli.RunWith(env, runStop, &o),
 	}
+	o.AddKeyFlag(cmd)
+	return cmd
 }
 
-func runStop(ctx context.Context, env *cli.Env, args []string) error {
+func runStop(ctx context.Context, env *cli.Env, args []string, o writer.Options) error {
+	agent, err := o.Agent(env)
+	if err != nil {
+		return err
+	}
 	s, err := openRollout(ctx, env, args[0])
 	if errors.Is(err, rollout.ErrInvalid) {
 		s = &rollout.Status{}
@@ -30,7 +38,7 @@ func runStop(ctx context.Context, env *cli.Env, args []string) error {
 		return err
 	}
 	s.Host = agentName(ctx, env)
-	if err := s.TakeBack(ctx, env.Agent(), "somebody stopped it"); err != nil {
+	if err := s.TakeBack(ctx, agent, "somebody stopped it"); err != nil {
 		return mayNotWrite(s.Prefix, err)
 	}
 	env.Note("the change of %s is taken back", s.Prefix)

@@ -62,7 +62,8 @@ With --since, list every known version from that time on, also for a prefix. TIM
 as 1h, a time of today such as 10:30, or one such as 2026-12-18T10:30:00Z.
 
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
-value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
+value is gone are marked "dropped", those whose TTL has run out "expired", and those that this
+host is still fetching "not-arrived".
 "syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
 prints it. You can pass a time from the list to their --at. Times have milliseconds if several
 versions were written in the same second.

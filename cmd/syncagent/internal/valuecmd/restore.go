@@ -63,6 +63,7 @@ nothing is written if this host may not read all changed paths, or has not recei
 	cmd.Flags().BoolVar(&o.deleted, "deleted", false, "restore what was deleted at and below PREFIX")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "with --at or --deleted, print what would change, but change nothing")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "with --at, delete what is newer without asking")
+	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("if-version", "at", "deleted")
 	return cmd
@@ -181,7 +182,8 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 		env.Note("%d values with a TTL stay, because they are being renewed; syncagent rm removes one", r.renewed)
 	}
 	if r.restored+r.deleted > 0 && !o.dryRun {
-		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)))
+		quotedKey := o.QuotedKeyFlag()
+		env.Note("to undo this: syncagent restore %s --at %s%s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)), quotedKey)
 	}
 	const hint = "another agent may keep more (store.history), or a backup has it"
 	switch {

@@ -72,18 +72,26 @@ func New(ctx context.Context, env *cli.Env, o Options) (w *Writer, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w.agent, err = signingAgent(env, o.Key)
+	w.agent, err = o.Agent(env)
 	return w, err
 }
 
-// signingAgent returns a client that signs its writes with the key in a file. Without a file the agent signs.
-func signingAgent(env *cli.Env, keyFile string) (*client.Client, error) {
-	if keyFile == "" {
+// QuotedKeyFlag returns --key as it was given, with a leading space, for a suggested command. It is empty without the flag.
+func (o *Options) QuotedKeyFlag() string {
+	if o.Key == "" {
+		return ""
+	}
+	return " --key " + shell.Quote(o.Key)
+}
+
+// Agent returns a client that signs its writes with the key of --key. Without one the agent signs.
+func (o *Options) Agent(env *cli.Env) (*client.Client, error) {
+	if o.Key == "" {
 		return env.Agent(), nil
 	}
-	key, err := keys.Load(keyFile)
+	key, err := keys.Load(o.Key)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", keyFile).WithHint("`syncagent id new --out %s` creates one", shell.Quote(keyFile))
+		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", o.Key).WithHint("`syncagent id new --out %s` creates one", shell.Quote(o.Key))
 	}
 	if err != nil {
 		return nil, err
