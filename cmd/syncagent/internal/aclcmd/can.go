@@ -29,7 +29,8 @@ cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allo
 The answer does not include permissions that an agent's local_rules give to a certificate.
 
 Without WHO, list all names that have the permission, including invited hosts. For a prefix, these
-are the names that have it for the whole prefix.`,
+are the names that have it for the whole prefix. For read, notes on standard error also name those
+who may read only a part, and the open invitations with which a new host could read there.`,
 		Example: "  syncagent acl can web2 read /certs/web\n  syncagent acl can write /certs/web",
 		RunE:    cli.Run(env, runCan),
 	}
@@ -119,8 +120,7 @@ func listWhoCan(ctx context.Context, env *cli.Env, want acl.Op, path string) err
 		}
 	}
 	for _, r := range now.File.Rules { // certificates can only read, and only by rules that name them
-		covers := record.Covers(r.Path, path) && (r.Path != "/" || !record.Reserved(path))
-		if acl.IsSubject(r.Subject) && want == acl.Read && r.Op&acl.Read != 0 && covers {
+		if acl.IsSubject(r.Subject) && want == acl.Read && r.Op&acl.Read != 0 && reaches(r.Path, path) {
 			holders = append(holders, holder{Name: r.Subject})
 		}
 	}
@@ -128,8 +128,15 @@ func listWhoCan(ctx context.Context, env *cli.Env, want acl.Op, path string) err
 	for _, h := range slices.Compact(holders) {
 		env.Show(h, func() { fmt.Fprintln(env.Stdout, h.Name) })
 	}
-	if len(holders) == 0 {
+	var others []string
+	if want == acl.Read {
+		others = slices.Concat(readersOfParts(now, path), invitedReaders(now, path))
+	}
+	if len(holders)+len(others) == 0 {
 		env.Note("nobody may %s %s", want, path)
+	}
+	for _, line := range others {
+		env.Note("%s", line)
 	}
 	return nil
 }

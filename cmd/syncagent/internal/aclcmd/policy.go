@@ -123,6 +123,7 @@ func (p *change) draft(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, 
 	if err := p.listForeignLines(ctx, env, record.KeyOf(admin.Key)); err != nil {
 		return err
 	}
+	p.warnOfInheritedRules(ctx, env)
 	if check != nil {
 		err = check(ctx, p)
 	}
