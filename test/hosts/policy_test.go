@@ -32,6 +32,12 @@ func TestPolicy(t *testing.T) {
 			then: "web1: syncagent history /config/release | grep deploy",
 		},
 		example{
+			begins: "local_rules:", on: "web1", before: "web1: useradd -G syncagent deploy",
+			then: `web1: runuser -u deploy -- syncagent get /config/release | grep v1
+				web1: ! runuser -u deploy -- syncagent get /ready
+				web1: ! runuser -u deploy -- syncagent put /both/job no`,
+		},
+		example{
 			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1",
 			then: "web1: ! syncagent put /config/release v2 --key deploy.key\nweb1: syncagent put /config/next v2 --key deploy-new.key",
 		},
