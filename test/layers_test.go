@@ -76,6 +76,7 @@ var below = map[string][]string{
 	"internal/aged":          {"crdtstore/record"},
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
+	"internal/lease":         {"crdtstore/record"},
 	"internal/optional":      {"crdtstore/record"},
 	"internal/conflict":      {"crdtstore/record"},
 	"internal/progress":      {"crdtstore/record"},

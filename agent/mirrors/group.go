@@ -124,7 +124,7 @@ func badConfig(list string, i int, err error) error {
 }
 
 func (s *Set) setup(c *config.Config, kind, title string) Setup {
-	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: s.round, Log: s.o.Log.With(kind, title), poll: s.o.Poll}
+	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: s.round, Log: s.o.Log.With(kind, title), Poll: s.o.Poll}
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {

@@ -102,7 +102,7 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 	for dirHangs, within := range map[bool]time.Duration{true: 5 * time.Second, false: stall.Limit + 5*time.Second} {
 		bubble.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{hang},
-				Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour})
+				Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,7 +127,7 @@ func TestSuccessorOfAHungMirrorIsStalled(t *testing.T) {
 	t.Parallel()
 	const hang = 3 * stall.Limit
 	bubble.Test(t, func(t *testing.T) {
-		settings, setup := config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour}
+		settings, setup := config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour}
 		old, err := New(&settings, slowSource{hang}, setup)
 		next, err2 := New(&settings, slowSource{}, setup)
 		if err := errors.Join(err, err2); err != nil {

@@ -83,8 +83,8 @@ type Setup struct {
 	Amend func(*mirror.Status)
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
-
-	poll time.Duration // see Options.Poll
+	// Poll is Options.Poll.
+	Poll time.Duration
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
@@ -160,8 +160,8 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
 	o.Conflicts = one.askConflicts
-	if s.poll > 0 {
-		o.Recheck, o.NoWatch = s.poll, true
+	if s.Poll > 0 {
+		o.Recheck, o.NoWatch = s.Poll, true
 	}
 	return one, o, nil
 }

@@ -199,7 +199,7 @@ func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Lo
 	if !h.both && !h.push {
 		store = store.Files()
 	}
-	source, setup := Source{direct: kv.NewDirect(store)}, Setup{StateDir: filepath.Join(h.top, "state"), Log: log, poll: simPoll}
+	source, setup := Source{direct: kv.NewDirect(store)}, Setup{StateDir: filepath.Join(h.top, "state"), Log: log, Poll: simPoll}
 	var err error
 	if h.template {
 		service, err = NewTemplate(&c.Templates[0], c.Templates[0].Destination, source, setup)

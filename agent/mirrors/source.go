@@ -250,7 +250,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 // fileOf converts an entry. An entry that a policy change removed has no version.
 func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	f = mirror.File{Path: e.GetPath(), Mode: uint16(e.GetMode() & record.MaxMode), Size: e.GetSize(), Repeats: e.GetRepeats()}
-	f.Expires = timeOf(e.GetExpires())
+	f.Expires, f.Renewed = timeOf(e.GetExpires()), e.GetRenewed() != nil
 	if e.GetVersion() == "" {
 		return f, nil
 	}

@@ -49,7 +49,7 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 	for perByte, want := range map[time.Duration]bool{0: false, stall.Limit - 5*time.Second: false, stall.Limit + 5*time.Second: true} {
 		bubble.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{perByte},
-				Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour})
+				Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}

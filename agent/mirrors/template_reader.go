@@ -99,7 +99,10 @@ func newReader(ctx context.Context, s Source) *reader {
 }
 
 func valueOf(f mirror.File, text []byte) template.Value {
-	return template.Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text), Expires: !f.Expires.IsZero()}
+	return template.Value{
+		Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text),
+		Expires: !f.Expires.IsZero(), ExpiresAt: f.Expires, Renewed: f.Renewed,
+	}
 }
 
 // Get implements template.Reader.

@@ -70,6 +70,12 @@ func (in *arrivals) deletesLasting(path string, c Change) bool {
 
 // receive passes a message of the watch to the inbox.
 func (in *arrivals) receive(c Change) error {
+	if !c.Deleted {
+		in.noteLease(c.File)
+	}
+	if !c.More {
+		defer in.saveLeases()
+	}
 	switch {
 	case c.Rights:
 		in.rights.Store(true)

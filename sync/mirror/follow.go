@@ -30,6 +30,8 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 			return err
 		}
 	}
+	m.outage = m.newOutage(j)
+	defer m.outage.leases.Close()
 	s, _, err := m.openChecked(ctx, j, forOnce)
 	if err != nil {
 		return err
@@ -81,7 +83,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	m.o.Triggers.Changing(ctx)
 	if m.o.Await != nil {
 		resume := m.work.Pause() // the agent reports a store that does not catch up
-		err := m.o.Await(ctx)
+		err := m.outage.untilDue(ctx, m.o.Await)
 		resume()
 		if err != nil {
 			return false, err
@@ -116,9 +118,11 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	s.watchLocal()
 	defer s.local.Close()
 	var retry retries
+	began := time.Now()
 	s.generations.unshareLater() // the last session may not have finished that
 	for waits := 0; ; {
-		refused := s.j.Summary().Refused.Change
+		refused, planned := s.j.Summary().Refused.Change, time.Now()
+		s.markKept()
 		if err := s.pass(ctx); err != nil {
 			return synced, err
 		}
@@ -159,12 +163,14 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if !now.NextExpiry.IsZero() {
 			expired = time.After(time.Until(now.NextExpiry))
 		}
+		keptExpired := s.keptExpiry(planned)
 		look := s.delayer.nextLook()
 	wait:
 		s.conflicts.collect(ctx)
 		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:
+		case <-keptExpired:
 		case <-s.lastFiles.timeIsUp():
 		case <-look:
 			if s.delayer.isUnchanged(ctx) {
@@ -172,6 +178,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 				goto wait
 			}
 		case <-pause.Beat(rootCheckEvery):
+			if err := s.checkExpiries(began); err != nil {
+				return synced, err
+			}
 			if s.dir.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}

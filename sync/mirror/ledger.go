@@ -60,6 +60,9 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 		if f.temp != "" && localEdit(f.item) != "" {
 			edited = append(edited, f.item)
 		}
+		if had := f.item.Base; !had.Expires.IsZero() && had.Hash == f.base.Hash && had.Version != f.base.Version {
+			l.noteRenewedAs(f.item.Path, f.item.Desired)
+		}
 		l.todo.done(f.item.Path)
 		if f.base.Forced.Valid && !slices.Contains(o.Failed, f.item.Path) {
 			l.noteForced(f.item.Path, f.base.Forced)
@@ -70,6 +73,7 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 		l.todo.done(g.Path)
 		l.dir.forgetContent(g.Path)
 	}
+	l.saveLeases()
 	l.noteUndone(edited)
 	l.changes = append(l.changes, changes...)
 	return nil

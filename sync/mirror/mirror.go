@@ -83,6 +83,7 @@
 //	worklist     paths to compare, and why others are not as wanted      worklist.go
 //	workdir      the open root and its live generation                   workdir.go
 //	ownership    the numbers of owner and group                          owner.go
+//	outage       what expires without the source; outlasts the session   outage.go
 //	renewals     keeps renewals from starting a pass                     renewal.go
 //	arrivals     changes of the source that no pass has taken            arrivals.go, inbox.go
 //	ledger       records outcomes, and notifies the triggers             ledger.go, drift.go
@@ -200,6 +201,7 @@ type runState struct {
 	settings *settingsTrial // nil: they are not on trial
 	lookout  *lookout       // nil: there is no probe, or Run does not run
 	lost     lostFiles
+	outage   *outage
 	hadRoot  bool // a session of this run has opened the directory
 	commands commandLog
 	yields   int // probes in a row that gave way to a later change
@@ -306,6 +308,8 @@ func (m *Mirror) Run(ctx context.Context) error {
 	}
 	done := m.o.ran(j)
 	m.hadRoot = false
+	m.outage = m.newOutage(j)
+	m.outage.recallRenewals()
 	m.settings = m.findSettingsTrial()
 	defer m.settings.close()
 	m.begin(j)
@@ -321,15 +325,25 @@ func (m *Mirror) Run(ctx context.Context) error {
 		}
 		if synced {
 			failures = 0
+			m.outage.hear()
 		}
-		if !errors.Is(err, ErrReset) && !errors.Is(err, errStartAgain) && !(errors.Is(err, ErrHalted) && m.continuation(j) != halts) {
-			m.failed(err)
+		fails := !errors.Is(err, ErrReset) && !errors.Is(err, errStartAgain) && !(errors.Is(err, ErrHalted) && m.continuation(j) != halts)
+		if fails {
+			m.failed(m.outage.explain(err))
+		}
+		m.expireAlone(ctx, j)
+		if fails {
+			m.failed(m.outage.explain(err))
 			m.dropRetiredAlone(j, m.grace)
 		}
 		failures++
-		m.backOff(ctx, failures)
+		_ = m.outage.untilDue(ctx, func(ctx context.Context) error { // the source gets one more try first
+			m.backOff(ctx, failures)
+			return nil
+		})
 	}
 	wg.Wait()
+	m.outage.leases.Close()
 	m.dropRetiredAlone(j, statedir.AtOnce)
 	if err := j.Close(); err != nil {
 		m.o.Log.Warn("closing the mirror journal failed", "dir", m.o.Dir, "error", err)
@@ -455,7 +469,7 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()
 		s.State, s.LastError, s.Cause = state, err.Error(), why
-		s.Failure = err
+		s.Failure, s.KeepsVoid = err, errors.Is(err, errKeepsVoid)
 	})
 	return state, changed
 }

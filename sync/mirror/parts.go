@@ -36,6 +36,7 @@ type site struct {
 	j       *journal.Journal
 	todo    *worklist
 	work    *stall.Timer
+	outage  *outage // nil in a preview
 }
 
 // waves reports whether changes wait for their turn.
@@ -47,6 +48,9 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	at := site{
 		o: o, filter: m.filter, once: use != forRun, src: m.src, desired: desired.New(o.Prefix, m.filter),
 		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work,
+	}
+	if use != forPreview {
+		at.outage = m.outage
 	}
 	at.guarded = at.waves() || o.canRefuse()
 	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}

@@ -39,6 +39,45 @@ func (s *session) noteAbsent(p *plan.Plan) {
 	}
 }
 
+// keptExpiry receives when the first of the files expires whose removal waits. The source shows none of them, so it reports no expiry.
+func (s *session) keptExpiry(planned time.Time) <-chan time.Time {
+	var first time.Time
+	for _, expiry := range s.keptExpiries() {
+		if expiry.After(planned) && (first.IsZero() || expiry.Before(first)) {
+			first = expiry
+		}
+	}
+	if first.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(first))
+}
+
+// markKept has the next pass look at those of these files that have expired.
+func (s *session) markKept() {
+	for path, expiry := range s.keptExpiries() {
+		if !expiry.After(time.Now()) {
+			s.todo.mark(path)
+		}
+	}
+}
+
+// keptExpiries returns when the files with a TTL expire whose removal waits, by path.
+func (s *session) keptExpiries() map[string]time.Time {
+	kept, expiries := s.todo.removals(), map[string]time.Time{}
+	for path, why := range s.todo.found().failing {
+		if why == whyLate {
+			kept[path] = true
+		}
+	}
+	for path := range kept {
+		if b, _ := s.j.Base(path); !b.Expires.IsZero() {
+			expiries[path] = b.Expires
+		}
+	}
+	return expiries
+}
+
 // Too many removals at once are held until somebody agrees, also over restarts, so the journal names them. Otherwise the files
 // that are written meanwhile would make them a smaller share of all, and they would happen.
 

@@ -85,12 +85,14 @@ func (s *session) adoptRenewals(ctx context.Context) error {
 		if d := s.desired.Files[path]; l.RenewedAs == d.Version {
 			b, _ := s.j.Base(path)
 			b.Version, b.Expires = d.Version, d.Expires
+			s.noteRenewedAs(path, d)
 			n.Base = append(n.Base, journal.NewFile(path, "", b))
 		}
 	}
 	if len(n.Base) == 0 {
 		return err
 	}
+	s.saveLeases()
 	return s.j.Append(n)
 }
 

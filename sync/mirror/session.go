@@ -79,7 +79,15 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		return nil, "", err
 	}
 	// The source comes first: if it is not there, nothing is made.
-	cursor, err = s.list(ctx)
+	list := func(ctx context.Context) (err error) {
+		cursor, err = s.list(ctx)
+		return err
+	}
+	if use == forRun {
+		err = m.outage.untilDue(ctx, list)
+	} else {
+		err = list(ctx)
+	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -116,12 +124,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	}
 	for _, next := range []func() error{
 		s.leaveOtherForm,
-		s.generations.openLive,
-		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
-		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial
-		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
-		s.generations.convert,
-		s.generations.retireOthers,
+		func() error { return s.finishInterrupted(ctx) },
 		func() error { return s.refill.begin(ctx) },
 	} {
 		if err == nil {
@@ -142,6 +145,23 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	return s, cursor, nil
 }
 
+// finishInterrupted finishes what the last session has left undone in the open root.
+func (s *session) finishInterrupted(ctx context.Context) error {
+	for _, next := range []func() error{
+		s.generations.openLive,
+		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
+		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial
+		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
+		s.generations.convert,
+		s.generations.retireOthers,
+	} {
+		if err := next(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (m *Mirror) close(s *session) error {
 	if s.rootless {
 		return nil
@@ -155,8 +175,13 @@ func (m *Mirror) close(s *session) error {
 // list reads the state of the source and marks every path.
 func (s *session) list(ctx context.Context) (cursor string, err error) {
 	s.desired.Clear()
+	defer s.saveLeases()
 	cursor, err = s.src.List(ctx, s.o.Prefix, func(f File) error {
 		s.work.Step()
+		if s.outage != nil { // a long list is no outage
+			s.outage.hear()
+		}
+		s.noteLease(f)
 		s.renewals.absorb(Change{File: f})
 		s.show(f, s.todo.mark)
 		return nil
@@ -299,6 +324,7 @@ func (s *session) isBehindAfterProbe() bool {
 // tidy does the work of a pass that no command has to wait for.
 func (s *session) tidy() error {
 	err := errors.Join(s.j.Flush(), s.noteUnfilled())
+	s.outage.notePlaced()
 	if s.retired {
 		s.generations.dropRetired(s.dir.root.Dir)
 	}

@@ -19,6 +19,7 @@ type File struct {
 	Mode    uint16    // permission bits; 0 means the mirror's default
 	Size    int64     // bytes
 	Expires time.Time // zero: never
+	Renewed bool      // the source has seen a renewal of this version
 	// KeepsMode says that Mode is only a limit: a file that is there keeps its mode, less what Mode does not allow.
 	KeepsMode bool
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/step"
@@ -21,6 +20,9 @@ type remembering interface{ LastValues() Values }
 
 // describeVoid names the expired and revoked values in a composed file that is stuck at an earlier text; empty: there are none.
 func (s *session) describeVoid(ctx context.Context) (string, error) {
+	if void := s.outage.keptVoid(); void != nil && s.outage.isBlind() {
+		return void.Error(), nil
+	}
 	c, composed := s.src.(Composer)
 	b, based := s.j.Base(s.o.File)
 	next := s.desired.Files[s.o.File]
@@ -58,8 +60,6 @@ func (s *session) describeVoid(ctx context.Context) (string, error) {
 		return "", err
 	case ok && without.Version == b.Version: // the template has read them, but left them out
 		return "", nil
-	case len(void) == 1:
-		return fmt.Sprintf("%s: %s", KeepsVoid, void[0]), nil
 	}
-	return fmt.Sprintf("%s: %s and %d more", KeepsVoid, slices.Min(void), len(void)-1), nil
+	return KeepsVoid + ": " + nameFirst(void), nil
 }

@@ -90,7 +90,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	if edition.IsZero() {
 		edition = s.editionOf(next)
 	}
-	next.file = s.fileOf(next, edition)
+	next.file, next.edition = s.fileOf(next, edition), edition
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.composed = next

@@ -296,6 +296,13 @@ type savedValue struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
+func savedValueOf(v listedValue) savedValue {
+	return savedValue{
+		Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
+		HasText: v.hasText, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
+	}
+}
+
 func saveListed(file string, values []listedValue) error {
 	if len(values) == 0 {
 		if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
@@ -305,10 +312,7 @@ func saveListed(file string, values []listedValue) error {
 	}
 	saved := make([]savedValue, len(values))
 	for i, v := range values {
-		saved[i] = savedValue{
-			Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
-			HasText: v.hasText, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
-		}
+		saved[i] = savedValueOf(v)
 	}
 	text, err := json.Marshal(saved)
 	if err != nil {
@@ -318,12 +322,16 @@ func saveListed(file string, values []listedValue) error {
 }
 
 // readListed returns nothing if the file cannot be read: the values then expire on time.
-func readListed(file string) (values []listedValue) {
+func readListed(file string) []listedValue {
 	content, err := readFile(file, maxMemory)
 	var saved []savedValue
 	if err != nil || json.Unmarshal([]byte(content.text), &saved) != nil {
 		return nil
 	}
+	return listedValuesOf(saved)
+}
+
+func listedValuesOf(saved []savedValue) (values []listedValue) {
 	for _, s := range saved {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {

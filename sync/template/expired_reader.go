@@ -4,8 +4,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lease"
 )
 
 // keepingReader adds to each list the candidates that the store lacks, and notes the values that the next rendering may have to add.
@@ -30,10 +32,7 @@ func newKeepingReader(store Reader, candidates []listedValue) *keepingReader {
 func mayStay(v Value) bool { return v.Expires && !isSecret(v) }
 
 // isSecret reports whether the mode of a value keeps other users out.
-func isSecret(v Value) bool {
-	const othersRead = 0o004
-	return v.Mode != 0 && v.Mode&othersRead == 0
-}
+func isSecret(v Value) bool { return lease.Private(v.Mode) }
 
 // Get implements Reader.
 func (r *keepingReader) Get(path string) (Value, bool, error) {
@@ -59,7 +58,9 @@ func (r *keepingReader) List(prefix string, texts bool, fn func(Value) error) er
 	err := r.store.List(prefix, texts, func(v Value) error {
 		delete(missing, v.Path)
 		if mayStay(v) && !r.listed[v.Path].hasText {
-			r.listed[v.Path] = listedValue{Value: v, hasText: texts}
+			listed := listedValue{Value: v, hasText: texts}
+			listed.ExpiresAt, listed.Renewed = time.Time{}, false // a renewal must not look like a change that has to be saved
+			r.listed[v.Path] = listed
 		}
 		return fn(v)
 	})

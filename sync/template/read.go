@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func (r *run) get(key string) (Value, bool, error) {
 	}
 	v, there, err := r.from.Get(path)
 	if err != nil {
-		r.used.unread[path] = struct{}{}
+		r.used.unread[path], r.used.readFailed = struct{}{}, true
 		r.readErr = fmt.Errorf("read %s: %w", path, err)
 		return v, false, r.readErr
 	}
@@ -45,6 +46,7 @@ func (r *run) get(key string) (Value, bool, error) {
 	if !there {
 		return v, false, nil
 	}
+	r.used.withTexts = append(r.used.withTexts, []Value{v})
 	return v, true, r.take(v)
 }
 
@@ -57,6 +59,7 @@ func (r *run) need(key string) (Value, error) {
 	if lists, ok := r.from.(keeper); ok {
 		if kept, inList := lists.keptInList(v.Path); inList {
 			r.used.versions[v.Path] = kept.Version
+			r.used.withTexts = append(r.used.withTexts, []Value{kept})
 			return kept, r.take(kept)
 		}
 	}
@@ -96,7 +99,12 @@ func (r *run) list(key string, texts bool) (prefix string, values []Value, err e
 		return r.take(v)
 	})
 	if err != nil && !errors.Is(err, errTooLarge) {
-		r.readErr = fmt.Errorf("read %s: %w", prefix, err)
+		r.readErr, r.used.readFailed = fmt.Errorf("read %s: %w", prefix, err), true
+	}
+	if texts {
+		r.used.withTexts = append(r.used.withTexts, values)
+	} else {
+		r.used.withoutTexts = append(r.used.withoutTexts, values)
 	}
 	r.used.add(values)
 	slices.SortFunc(values, func(a, b Value) int { return strings.Compare(a.Path, b.Path) })
@@ -118,6 +126,9 @@ type Used struct {
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
 	sources  map[string]templateFile   // those of the files that were run as templates
+
+	withTexts, withoutTexts [][]Value // the results of all reads
+	readFailed              bool      // the store has refused one, or has not answered
 
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
@@ -145,6 +156,19 @@ func (u *Used) add(values []Value) {
 	}
 	for _, v := range values {
 		u.versions[v.Path] = v.Version
+	}
+}
+
+// read yields the values that were read, each as often as it was.
+func (u *Used) read() iter.Seq[listedValue] {
+	return func(yield func(listedValue) bool) {
+		for i, values := range slices.Concat(u.withTexts, u.withoutTexts) {
+			for _, v := range values {
+				if !yield(listedValue{Value: v, hasText: i < len(u.withTexts)}) {
+					return
+				}
+			}
+		}
 	}
 }
 

@@ -81,6 +81,7 @@ type Source struct {
 	expiring   *expiring
 	editions   *editions
 	superseded *superseded
+	placed     *placed
 	fails      pause.Signal // see Fails
 
 	mu       sync.Mutex
@@ -98,20 +99,21 @@ func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
-		superseded: openSuperseded(o.Memory), fails: pause.NewSignal(),
+		superseded: openSuperseded(o.Memory), placed: newPlaced(o), fails: pause.NewSignal(),
 	}
 }
 
 // rendering is the outcome of one Render.
 type rendering struct {
 	Result
-	err    error // why there is no text
-	cursor string
-	paths  []string   // of Used: a service reports them every second
-	latest record.HLC // of Used
-	file   mirror.File
-	at     time.Time // when it was finished
-	took   time.Duration
+	err     error // why there is no text
+	cursor  string
+	paths   []string   // of Used: a service reports them every second
+	latest  record.HLC // of Used
+	file    mirror.File
+	edition record.Version // of the template that made this text
+	at      time.Time      // when it was finished
+	took    time.Duration
 
 	read   map[string]Value // see Source.noting
 	listed []listedValue    // with a TTL, by path
@@ -123,9 +125,8 @@ type rendering struct {
 	forGood  Used     // the present versions there
 
 	// If the present template and values cannot be rendered, the text is made from earlier ones: see broken.go.
-	failed  *rendering     // the attempt with the present ones; nil: this rendering is that attempt
-	edition record.Version // of the template that made this text
-	held    mirror.Values  // the present versions and deletes that this text lacks
+	failed *rendering    // the attempt with the present ones; nil: this rendering is that attempt
+	held   mirror.Values // the present versions and deletes that this text lacks
 
 	// What the next rendering needs after a failure.
 	culprits  []culprit            // in the order of their next tries
@@ -216,7 +217,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		}
 	}
 	s.superseded.update(next.good, s.latest(), next)
-	next.file, next.at = s.fileOf(next, s.editionOf(next)), time.Now()
+	next.edition = s.editionOf(next)
+	next.file, next.at = s.fileOf(next, next.edition), time.Now()
+	s.noteLeases(next)
 	next.took = next.at.Sub(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,7 +245,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		if err == nil && !there {
 			err = &MissingError{[]string{s.o.From}}
 		}
-		v.Mode = cmp.Or(v.Mode, record.MaxMode)
+		v.Path, v.Mode = s.o.From, cmp.Or(v.Mode, record.MaxMode)
 	case pinned:
 		source = kept.hostFile()
 		v.Text, v.Mode = source.text, kept.Mode
@@ -262,6 +265,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	}
 	if s.o.Stored {
 		result.Used.versions[s.o.From] = v.Version
+		result.Used.withTexts = append(result.Used.withTexts, []Value{v})
 	} else {
 		result.Used.files[s.o.From], result.Used.sources[s.o.From] = file, templateFileOf(source, v.Mode)
 	}
@@ -376,14 +380,16 @@ func (s *Source) Fetch(_ context.Context, versions map[string]record.Version, fn
 	last, composed := s.last, s.composed
 	s.mu.Unlock()
 	v, asked := versions[s.o.Path]
-	if !asked || last.at.IsZero() {
+	isComposed := !v.IsZero() && v != last.file.Version && v == composed.file.Version
+	if !asked || (last.at.IsZero() && !isComposed) {
 		return nil
 	}
 	s.superseded.update(s.goodText(), last, last)
-	if !v.IsZero() && v != last.file.Version && v == composed.file.Version {
+	if isComposed {
 		last = composed
 	}
 	s.superseded.offer(last)
+	s.placed.offer(last)
 	if last.err != nil {
 		return fn(last.file, mirror.Unreadable{Err: last.err})
 	}

@@ -58,6 +58,9 @@ type Value struct {
 	Mode    uint16 // permission bits; 0: none were given
 	Text    string
 	Expires bool // it has a TTL
+
+	ExpiresAt time.Time // as of this reading; zero: never, or not known
+	Renewed   bool      // the TTL is known to have been renewed
 }
 
 // Reader reads one state of a store.

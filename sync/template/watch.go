@@ -123,6 +123,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				renewal := !c.Deleted && c.Version == used
 				if renewal {
 					s.expiring.noteRenewal(c.Path)
+					s.placed.noteRenewal(c.File)
 				}
 				staysOut := !c.Deleted && (c.Version == r.held[c.Path] || c.Version == r.tried.versions[c.Path])
 				concerned = concerned || uses && !renewal && !staysOut

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ type Program struct {
 	Version     string // set by the linker; empty: take it from the build information
 	AddCommands func(env *Env, root *cobra.Command)
 	Transport   http.RoundTripper // for tests: it carries all calls in place of the connection to the agent; may be nil
+	Poll        time.Duration     // for tests in virtual time: mirrors look for local changes this often, in place of inotify; may be 0
 }
 
 // Root returns a new tree of all commands, for listing them and their flags. It cannot be executed.

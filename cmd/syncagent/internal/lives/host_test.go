@@ -192,7 +192,7 @@ func (m *machine) tryBy(ctx context.Context, way http.RoundTripper, args ...stri
 		args = append([]string{"--config", m.config()}, args...)
 	}
 	var stdout, stderr bytes.Buffer
-	program := cli.Program{AddCommands: m.addCommands, Transport: way}
+	program := cli.Program{AddCommands: m.addCommands, Transport: way, Poll: 10 * time.Second}
 	code := program.Run(ctx, args, strings.NewReader(""), &stdout, &stderr)
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
 }

@@ -100,6 +100,7 @@ func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 		return s, err
 	}
 	s.Shell, s.Service, s.SignOff = true, unit.OwnName(), f.signOff
+	s.Poll = env.Program.Poll
 	s.StateDir, err = f.journalDir()
 	if err != nil {
 		return s, err

@@ -43,7 +43,7 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	}
 	var faults error // of the files of triggers
 	given := f       // openMirror changes the patterns for a single value
-	name := newHostName(ctx, client, &f.fileFlags)
+	name := newHostName(ctx, client, &f.fileFlags).recallFor(set.Dir)
 	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (m *mirrors.Mirror, err error) {
 		ownPrefix, ownDir := prefix, dir
 		if err := f.onThisHost(name, &ownPrefix, &ownDir); err != nil {
@@ -113,7 +113,7 @@ func followTemplate(ctx context.Context, env *cli.Env, from, file string, f rend
 	if err != nil {
 		return err
 	}
-	name := newHostName(ctx, store.Client, &f.fileFlags)
+	name := newHostName(ctx, store.Client, &f.fileFlags).recallFor(file)
 	m, err := mirrors.Start(ctx, ownAgent(env, store.Client), standIn, func() (*mirrors.Mirror, error) {
 		own := *t
 		if err := name.template(&own, &store); err != nil {

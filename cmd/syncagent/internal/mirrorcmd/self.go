@@ -2,7 +2,11 @@ package mirrorcmd
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"syncagent/agent/api"
@@ -11,7 +15,10 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/lease"
 	"syncagent/internal/pause"
+	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
 )
 
@@ -36,6 +43,26 @@ func newHostName(ctx context.Context, c *client.Client, f *fileFlags) *hostName 
 			n.used, err = askName(ctx, c)
 		}
 		return n.used, err
+	}
+	return n
+}
+
+// recallFor lets the service with this target start under its last name while the agent is away, if it has values that may expire meanwhile.
+func (n *hostName) recallFor(target string) *hostName {
+	sum := sha256.Sum256([]byte(target))
+	file, ask := filepath.Join(n.StateDir, fmt.Sprintf("%s-%x.self", filepath.Base(target), sum[:6])), n.Name
+	n.Name = func() (string, error) {
+		name, err := ask()
+		last, _ := os.ReadFile(file) // then there is no last name
+		away := err != nil && api.CodeOf(err) != api.CodeNoPolicy
+		if away && selfpath.IsName(string(last)) && lease.AnyIn(n.StateDir) {
+			n.used = string(last)
+			return n.used, nil
+		}
+		if err == nil && name != string(last) && safepath.MkdirAll(n.StateDir, 0o700) == nil {
+			_ = atomicfile.Write(file, []byte(name), 0o600) // the journal meets the same error
+		}
+		return name, err
 	}
 	return n
 }

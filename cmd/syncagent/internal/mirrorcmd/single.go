@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/lease"
 	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
@@ -37,7 +38,15 @@ func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirro
 	name := path.Base(s.Path)
 	within := &mirror.Single{StateDir: stateDir, Path: s.Path, File: filepath.Join(s.File, name)}
 	expected := hasFile(s.Path, s.File) || s.Shares() || within.Shares()
-	single, err := isSingle(ctx, client, s.Path, expected)
+	var single bool
+	if wasSingle, ran := formByJournal(s, within); f.follows() && ran && lease.AnyIn(stateDir) {
+		// Its files expire without the agent, so it must not wait for that.
+		asking, cancel := context.WithTimeout(ctx, formWait)
+		defer cancel()
+		single, _ = isSingle(asking, client, s.Path, wasSingle) // after an error it goes by the journal
+	} else {
+		single, err = isSingle(ctx, client, s.Path, expected)
+	}
 	for f.follows() && api.CodeOf(err) == api.CodeUnreachable {
 		if !pause.For(ctx, time.Second) { // a service may start before the agent
 			return nil, ctx.Err()
@@ -66,6 +75,15 @@ func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirro
 		f.file = name
 	}
 	return s, nil
+}
+
+// formWait is how long a mirror that has run before waits for its agent to say whether the prefix is a single value.
+const formWait = 5 * time.Second
+
+// formByJournal reports whether a mirror has run with these arguments, and whether it had a single value then.
+func formByJournal(s, within *mirror.Single) (single, ran bool) {
+	single = s.Shares() || within.Shares() || s.HasDirectory() || within.HasDirectory()
+	return single, single || mirror.HasFiles(s.StateDir, s.File, s.Path)
 }
 
 // canShare reports whether a single file with these settings can share its directory.

@@ -318,6 +318,17 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	return false, nil
 }
 
+// Expire takes a step that only drops expired values, in a session without its source. Such a session cannot see the change, so the step
+// decides nothing about it. Expire returns why a command has refused the text of a composed file.
+func (s *Stepper) Expire(ctx context.Context, p plan.Plan) (refusal string, err error) {
+	st := step{items: p.Changes(), forced: s.o.Composer == nil, drops: true, interim: s.o.Waves}
+	if why := s.refusalOf(st); why != "" && !st.forced {
+		return why, nil
+	}
+	err = s.applyStep(ctx, p, st)
+	return s.refusal, err
+}
+
 // applyWhole brings the directory to the state of the source. It returns why a command refused that.
 func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refusal string, err error) {
 	if _, again := s.recordedRefusal(whole); again && !whole.forced {

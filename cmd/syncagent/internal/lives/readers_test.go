@@ -1,0 +1,275 @@
+package lives
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"syncagent/internal/bubble"
+)
+
+// Mirrors and templates must treat a secret alike, wherever they run. So one host has a reader of every kind, all of the values below
+// /vault, and each event in the life of a secret must have the same outcome for all of them.
+
+// secretEvents run with and without a restart of all readers, at the point where they call restart.
+var secretEvents = []struct {
+	name   string
+	happen func(*vault)
+}{
+	{"values expire without the source", expireWithoutSource},
+}
+
+// reader is one kind. In its paths, $OUT is a directory of its own, and $TEMPLATE is the file with vaultTemplate.
+type reader struct {
+	name     string
+	config   string // its entry in the agent's configuration; empty: it is a process of its own
+	line     string // of that process
+	template bool   // it renders $OUT/text; other readers have a file for each value
+	only     string // the name of its one value; empty: it has all
+}
+
+// The units of a group run the same commands as others, with {self} and a template from the store.
+var readers = []reader{
+	{name: "agent-mirror", config: "{name: agent-mirror, prefix: /vault, dir: $OUT}"},
+	{name: "agent-template", config: "{name: agent-template, source: $TEMPLATE, destination: $OUT/text}", template: true},
+	{name: "mirror-service", line: "mirror /vault $OUT"},
+	{name: "single-file", line: "mirror /vault/token $OUT/token", only: "token"},
+	{name: "swap", line: "mirror /vault $OUT --swap directory"},
+	{name: "template-service", line: "render $TEMPLATE $OUT/text --follow", template: true},
+	{name: "group-mirror-{self}", line: "mirror /vault $OUT"},
+	{name: "group-template-{self}", line: "render /app/template $OUT/text --follow --from-store", template: true},
+	{name: "remote-mirror", line: "mirror /vault $OUT --server unix:/remote"},
+	{name: "remote-template", line: "render $TEMPLATE $OUT/text --follow --server unix:/remote", template: true},
+}
+
+const vaultTemplate = `{{ range ls "vault" }}{{ .Key }}={{ .Value }}` + "\n{{ end }}"
+
+func TestEveryReaderThroughTheLifeOfASecret(t *testing.T) {
+	for _, e := range secretEvents {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprint(e.name, ", restart ", restarts), func(t *testing.T) {
+				t.Parallel()
+				bubble.Test(t, func(t *testing.T) { e.happen(newVault(t, restarts)) })
+			})
+		}
+	}
+}
+
+// expireWithoutSource has three values with a TTL: the token is private and renewed, the backend is public and renewed, and the grant is
+// never renewed.
+func expireWithoutSource(v *vault) {
+	v.put("token --mode 0600 --ttl 20s")
+	v.put("grant --ttl 20s")
+	v.put("backend --ttl 20s")
+	v.expect(anyReader, "backend grant password token")
+	v.put("token --mode 0600 --ttl 2m")
+	v.put("backend --ttl 20s")
+	time.Sleep(5 * time.Second)
+	began := time.Now()
+	v.stopAgent()
+	if v.restarts {
+		time.Sleep(20 * time.Second)
+		began = time.Now()
+		v.restart()
+	}
+	time.Sleep(29*time.Second - time.Since(began))
+	v.expectNow(ownProcess, "backend grant password token") // the agent may only be restarting
+	time.Sleep(10 * time.Second)
+	v.expectNow(ownProcess, "backend password token")
+	v.expect(ownProcess, "backend password")
+	v.startAgent()
+	v.expect(anyReader, "password")
+}
+
+// vault is a network of an admin's host and the subject, which has the readers. The subject may read /vault as a member of @vault.
+type vault struct {
+	*life
+	admin, subject *host
+	restarts       bool
+	agent          atomic.Pointer[http.Transport] // of the subject; nil: it is down
+	stopServices   func()
+}
+
+// newVault returns when all readers have the private values password and token.
+func newVault(t *testing.T, restarts bool) *vault {
+	v := &vault{life: newLife(t, 1, false), restarts: restarts}
+	v.admin, v.subject = v.hosts[0], v.newHost(core)
+	v.admit(v.subject)
+	rules := fmt.Sprintf("group @vault %s\n@vault /vault read\n%s /vault rw\n@web peer\n", v.subject.name, v.admin.name)
+	v.sign(v.admin, "acl", "apply", v.edited(v.admin, "@web peer\n", rules))
+	v.admin.run("put", "/app/template", vaultTemplate)
+	v.put("password --mode 0600")
+	v.put("token --mode 0600")
+	must(t, os.WriteFile(filepath.Join(v.dir, "template"), []byte(vaultTemplate), 0o644))
+	text, err := os.ReadFile(v.subject.config())
+	must(t, err)
+	settings := string(text)
+	for _, r := range readers {
+		must(t, os.MkdirAll(v.out(r), 0o755))
+		if list := map[bool]string{false: "\nmirrors: [", true: "\ntemplates: ["}[r.template]; r.config != "" {
+			if !strings.Contains(settings, list) {
+				settings += list + "]\n"
+			}
+			settings = strings.Replace(settings, list, list+v.expand(r, r.config)+", ", 1)
+		}
+	}
+	v.subject.stop()
+	must(t, os.WriteFile(v.subject.config(), []byte(settings), 0o600))
+	v.startAgent()
+	v.startServices()
+	t.Cleanup(func() { v.stopServices() })
+	v.expect(anyReader, "password token")
+	return v
+}
+
+func (v *vault) expand(r reader, text string) string {
+	return strings.NewReplacer("$OUT", filepath.Join(v.dir, "out", r.name), "$TEMPLATE", filepath.Join(v.dir, "template")).Replace(text)
+}
+
+// out returns the directory of a reader's files.
+func (v *vault) out(r reader) string {
+	return strings.ReplaceAll(v.expand(r, "$OUT"), "{self}", v.subject.name)
+}
+
+// put writes a value below /vault. The first word is its name, and the others are flags.
+func (v *vault) put(words string) {
+	v.t.Helper()
+	name, flags, _ := strings.Cut(words, " ")
+	v.admin.run(append([]string{"put", "/vault/" + name, contentOf(name)}, strings.Fields(flags)...)...)
+}
+
+func contentOf(name string) string { return "the-" + name + "-4711" }
+
+// RoundTrip takes the calls of the services to the subject's agent.
+func (v *vault) RoundTrip(r *http.Request) (*http.Response, error) {
+	agent := v.agent.Load()
+	if agent == nil {
+		return nil, &net.OpError{Op: "dial", Net: "unix", Err: net.ErrClosed}
+	}
+	return agent.RoundTrip(r)
+}
+
+func (v *vault) startAgent() {
+	v.subject.start()
+	v.agent.Store(v.subject.api)
+}
+
+func (v *vault) stopAgent() {
+	v.agent.Store(nil)
+	v.subject.stop()
+}
+
+// startServices starts the readers that are processes of their own.
+func (v *vault) startServices() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, r := range readers {
+		if !ownProcess(r) {
+			continue
+		}
+		args := append(strings.Fields(v.expand(r, r.line)), "--state-dir", filepath.Join(v.dir, "state", r.name))
+		running.Go(func() {
+			result := v.subject.tryBy(ctx, v, args...)
+			if ctx.Err() == nil {
+				v.t.Errorf("%s has ended: %v", r.name, result)
+			} else if *logs || v.t.Failed() {
+				v.t.Log(result)
+			}
+		})
+	}
+	v.stopServices = func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// restart restarts all readers in the runs that have restarts. An agent that is down stays down.
+func (v *vault) restart() {
+	if v.restarts {
+		v.reboot(func() {})
+	}
+}
+
+// reboot stops all readers, calls a function, and starts them again.
+func (v *vault) reboot(meanwhile func()) {
+	wasUp := v.subject.running()
+	v.stopServices()
+	v.stopAgent()
+	meanwhile()
+	if wasUp {
+		v.startAgent()
+	}
+	v.startServices()
+}
+
+func anyReader(reader) bool    { return true }
+func ownProcess(r reader) bool { return r.line != "" }
+
+// has returns the names of the values in the files of a reader, in ascending order.
+func (v *vault) has(r reader) (names []string, err error) {
+	if r.template {
+		text, err := os.ReadFile(filepath.Join(v.out(r), "text"))
+		for line := range strings.Lines(string(text)) {
+			name, _, _ := strings.Cut(line, "=")
+			if line != name+"="+contentOf(name)+"\n" {
+				return nil, fmt.Errorf("its text is %q", text)
+			}
+			names = append(names, name)
+		}
+		return names, err
+	}
+	entries, err := os.ReadDir(v.out(r))
+	for _, e := range entries {
+		if text, _ := os.ReadFile(filepath.Join(v.out(r), e.Name())); string(text) == contentOf(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// objections names the readers that do not have exactly these values. Without any, a reader need not have a file.
+func (v *vault) objections(of func(reader) bool, names string) (all []string) {
+	for _, r := range readers {
+		want := names
+		if r.only != "" && strings.Contains(names, r.only) {
+			want = r.only
+		} else if r.only != "" {
+			want = ""
+		}
+		has, err := v.has(r)
+		if want == "" && errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+		if got := strings.Join(has, " "); of(r) && (got != want || err != nil) {
+			all = append(all, fmt.Sprintf("%s has %q, want %q (error: %v)", r.name, got, want, err))
+		}
+	}
+	return all
+}
+
+// expect waits until some readers have exactly these values. The names are in ascending order.
+func (v *vault) expect(of func(reader) bool, names string) {
+	v.t.Helper()
+	for end := time.Now().Add(2 * time.Minute); len(v.objections(of, names)) > 0 && time.Now().Before(end); {
+		time.Sleep(time.Second)
+	}
+	v.expectNow(of, names)
+}
+
+// expectNow is expect without the wait.
+func (v *vault) expectNow(of func(reader) bool, names string) {
+	v.t.Helper()
+	if all := v.objections(of, names); len(all) > 0 {
+		v.t.Fatal(strings.Join(all, "\n"))
+	}
+}

@@ -1,0 +1,102 @@
+package template
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/sync/mirror"
+)
+
+// absentStore is a store that can stop answering.
+type absentStore struct {
+	*fakeStore
+	away atomic.Bool
+}
+
+func (s *absentStore) View(ctx context.Context, fn func(Reader) error) (string, error) {
+	if s.away.Load() {
+		return "", errors.New("no agent")
+	}
+	return s.fakeStore.View(ctx, fn)
+}
+
+func (s *absentStore) set(v Value) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v.Version, v.Expires = record.Version{HLC: record.HLC(len(s.log)+1) << 32, Write: record.ID{1}}, !v.ExpiresAt.IsZero()
+	s.now[v.Path] = v
+	s.report(mirror.Change{File: mirror.File{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt}})
+}
+
+func TestExpiryWithoutTheStore(t *testing.T) {
+	const rest = ` {{ key "password" }}{{ range ls "web" }} {{ .Value }}{{ end }}`
+	const optional = `{{ keyOrDefault "token" "none" }}`
+	for name, c := range map[string]struct {
+		template, want string
+		strict, stuck  bool
+		check          string
+	}{
+		"the value goes":           {template: optional + rest, want: "none secret-two backend"},
+		"strict expiry":            {template: optional + rest, strict: true, want: "none secret-two"},
+		"the template needs it":    {template: `{{ key "token" }}` + rest, want: "secret-one secret-two backend", stuck: true},
+		"another value is unknown": {template: `{{ or (keyOrDefault "token" "") (keyOrDefault "other" "") }}`, want: "secret-one", stuck: true},
+		"a secret is transformed":  {template: optional + ` {{ key "password" | toUpper }}`, want: "secret-one SECRET-TWO", stuck: true},
+		"the text never had it":    {template: `{{ if keyExists "token" }}{{ end }}text`, want: "text"},
+		"the check refuses":        {template: optional, check: `grep -q secret "$SYNCAGENT_STAGED/out"`, want: "secret-one", stuck: true},
+		"the check passes":         {template: optional, check: "true", want: "none"},
+	} {
+		from := source(t, c.template)
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				dir, state, store := t.TempDir(), t.TempDir(), &absentStore{fakeStore: newFakeStore()}
+				store.set(Value{Path: "/token", Text: "secret-one", Mode: 0o600, ExpiresAt: time.Now().Add(10 * time.Second)})
+				store.set(Value{Path: "/password", Text: "secret-two", Mode: 0o600})
+				store.set(Value{Path: "/web/a", Text: "backend", ExpiresAt: time.Now().Add(10 * time.Second), Renewed: true})
+				runFor := func(d time.Duration) mirror.Status {
+					o := Options{From: from, Path: dir + "/out", Memory: state + "/out.used"}
+					if !c.strict {
+						o.Keep = &deafAgent{}
+					}
+					settings := mirror.Options{Prefix: dir, Dir: dir, File: "out", StateDir: state, NoWatch: true}
+					if c.check != "" {
+						settings.Check = []string{"/bin/sh", "-c", c.check}
+					}
+					m, err := mirror.New(NewSource(store, o), settings)
+					if err != nil {
+						t.Fatal(err)
+					}
+					ctx, stop := context.WithCancel(t.Context())
+					go m.Run(ctx) //nolint:errcheck // it returns nil only
+					time.Sleep(d)
+					defer synctest.Wait()
+					defer stop()
+					return m.Status()
+				}
+				runFor(time.Second)
+				files, _ := filepath.Glob(state + "/*")
+				for _, file := range files {
+					if text, _ := os.ReadFile(file); bytes.Contains(text, []byte("secret-")) || bytes.Contains(text, []byte("c2VjcmV0")) {
+						t.Errorf("%s has a secret: %s", file, text)
+					}
+				}
+				store.away.Store(true)
+				status := runFor(40 * time.Second)
+				text, _ := os.ReadFile(dir + "/out")
+				alarm := status.KeepsVoid && strings.Contains(status.LastError, mirror.KeepsVoid+": /token")
+				if string(text) != c.want || alarm != c.stuck {
+					t.Errorf("the text is %q, want %q; the status is %+v", text, c.want, status)
+				}
+			})
+		})
+	}
+}
