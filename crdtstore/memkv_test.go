@@ -123,6 +123,8 @@ func (m *memKV) Verify(context.Context) error { return nil }
 
 func (m *memKV) Damaged() <-chan struct{} { return nil }
 
+func (m *memKV) FailedMerges() <-chan error { return nil }
+
 func (m *memKV) Close() error { return nil }
 
 // spoil flips a bit in every row with a prefix.

@@ -12,6 +12,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 )
 
@@ -41,13 +42,17 @@ func (s *Store) keepVerified(ctx context.Context) error {
 	return nil
 }
 
-// awaitDamage returns the error when a damaged table was met, or nil when ctx ends.
+// awaitDamage returns the error when a damaged table was met, or nil when ctx ends. Until then it reports merges that fail.
 func (s *Store) awaitDamage(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-s.kv.Damaged():
-		return s.kv.Verify(ctx)
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.kv.Damaged():
+			return s.kv.Verify(ctx)
+		case err := <-s.kv.FailedMerges():
+			s.alarm(alarmcode.MergeFailed, "the database could not merge its tables, and has kept the old ones: "+err.Error())
+		}
 	}
 }
 

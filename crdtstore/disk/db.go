@@ -221,6 +221,10 @@ func (db *DB) Verify(ctx context.Context) error { return db.guard.verify(ctx) }
 // Damaged returns a channel that is closed when a read, a merge or Verify has found a damaged table. Verify returns the error.
 func (db *DB) Damaged() <-chan struct{} { return db.guard.damaged }
 
+// FailedMerges returns a channel that has the error when a merge could not write its tables. The old tables stay, and the merge is tried
+// again. Further errors are dropped while one waits there.
+func (db *DB) FailedMerges() <-chan error { return db.guard.failures.errs }
+
 // Size returns the bytes of all tables.
 func (db *DB) Size() (bytes int64) {
 	for _, level := range db.badger.Levels() {
@@ -263,13 +267,28 @@ type badgerLog struct {
 	guard *guard
 }
 
-func (l badgerLog) Errorf(f string, a ...any)   { l.log.Error("badger", "text", line(f, a)) }
-func (l badgerLog) Warningf(f string, a ...any) { l.log.Warn("badger", "text", line(f, a)) }
-func (l badgerLog) Infof(f string, a ...any)    { l.log.Debug("badger", "text", line(f, a)) }
-func (l badgerLog) Debugf(f string, _ ...any) {
-	if strings.Contains(f, aboutToMerge) {
-		l.guard.awaitIntact()
-		awaitFile(l.guard.dir)
+func (l badgerLog) Errorf(f string, a ...any) { l.log.Error("badger", "text", line(f, a)) }
+func (l badgerLog) Infof(f string, a ...any)  { l.log.Debug("badger", "text", line(f, a)) }
+
+func (l badgerLog) Warningf(f string, a ...any) {
+	if !strings.Contains(f, mergeFailed) {
+		l.log.Warn("badger", "text", line(f, a))
+		return
+	}
+	l.log.Debug("badger", "text", line(f, a)) // a dump of the merge; the next warning has the error again
+	if takeMerge() != nil {                   // it did not get as far as checkMerge
+		l.guard.failures.note(fmt.Errorf("new tables could not be synced in %s", l.guard.dir))
+	}
+}
+
+func (l badgerLog) Debugf(f string, a ...any) {
+	if !strings.Contains(f, aboutToMerge) {
+		return
+	}
+	l.guard.awaitFile()
+	l.guard.awaitIntact()
+	if len(a) > 1 && a[1] != uint64(0) {
+		expectTable(l.guard)
 	}
 }
 

@@ -16,6 +16,7 @@
 //     or Verify finds it: call Verify before you rely on a row being absent.
 //   - A full disk is an error that wraps ErrFull. The process survives it, and rows can still be read (room.go,
 //     mmap_linux.go).
+//   - A merge that cannot write all its tables changes nothing. It is reported, and tried again (mergecheck.go, mergefailures.go).
 //
 // # What may block
 //
@@ -49,6 +50,9 @@
 //     table silently. TestReadsFailAtADamagedTable.
 //   - badgerLog.Debugf recognises the log line before a merge, and blocks there until the tables are verified. So a merge drops no rows
 //     behind damage. TestMergesAreAnnounced, TestMergeDropsNothingBehindDamage.
+//   - mergecheck.go counts those lines, and wraps the protobuf encoder of the MANIFEST's changes, which fails if a table is missing. It
+//     relies on which goroutine starts which. It can go once subcompact in badger's levels.go passes on the error of table.CreateTable.
+//     TestFailedMergeKeepsAllRows.
 //   - table.go, logformat.go and logs.go know the names and formats of badger's files, to sync, verify and recover them.
 //     TestFormatsOfBadger, TestLogsOfBadger.
 package disk

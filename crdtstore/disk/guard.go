@@ -44,12 +44,14 @@ type guard struct {
 	damage  atomic.Pointer[error]     // set once
 	damaged chan struct{}             // closed after that
 
+	failures *mergeFailures
+
 	mu  sync.Mutex // lets readers and merges share one verification
 	due time.Time  // from when a merge verifies again
 }
 
 func newGuard(dir string) *guard {
-	g := &guard{dir: dir, damaged: make(chan struct{})}
+	g := &guard{dir: dir, damaged: make(chan struct{}), failures: newMergeFailures()}
 	g.seen.Store(mismatches.Load())
 	return g
 }

@@ -32,6 +32,7 @@ func (db *DB) tendMergers() {
 	for {
 		select {
 		case <-pause.Beat(mergersLook):
+		case <-db.guard.failures.noted:
 		case <-db.closed:
 			return
 		}
@@ -43,7 +44,7 @@ func (db *DB) tendMergers() {
 		if now := db.Size(); now != size || db.mergeIsDue() {
 			size, hadWork = now, time.Now()
 		}
-		db.restMergers(time.Since(hadWork) > mergersLinger)
+		db.restMergers(time.Since(hadWork) > mergersLinger || db.guard.failures.isRecent())
 		<-db.merging
 	}
 }

@@ -17,8 +17,7 @@ import (
 // option against that. But unix.Mmap calls the kernel through a variable (hook_linux.go), so files get their blocks here,
 // before they are mapped. If the disk has none left,
 //
-//   - a table waits for them. An error would be worse: badger takes a table that a merge could not make for one that was not
-//     needed, and drops its rows;
+//   - a table waits for them, so that its merge need not begin again;
 //   - a log that Open makes is memory until persistLogs finds blocks for it. So a DB can be opened on a full disk.
 
 // guarded holds the directories of the DBs that this process has opened.
@@ -49,6 +48,9 @@ func mmap(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, err
 	addr, err := systemMmap(addr, length, prot, flags, fd, offset)
 	if err == nil && isLog {
 		mapSinglePages(addr, length)
+	}
+	if filepath.Ext(file) == ".sst" {
+		noteMapped(name, err)
 	}
 	return addr, err
 }

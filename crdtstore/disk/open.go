@@ -23,6 +23,9 @@ func Open(dir string, o Options) (*DB, error) {
 	if errNoHook != nil {
 		o.Log.Warn("this program was built with a version of golang.org/x/sys that the store does not know: it writes more to its disk, and may be killed if that fills up", "reason", errNoHook)
 	}
+	if errNoMergeCheck != nil {
+		o.Log.Warn("this program was built with a protobuf library that the store does not know: a disk error during a merge can lose values", "reason", errNoMergeCheck)
+	}
 	if err := renameStrays(dir); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -144,15 +145,17 @@ func (w *tableWaits) failedSince(dir string, t time.Time) bool {
 	return failed && !began.Before(t)
 }
 
-// aboutToMerge is what badger logs right before it makes each table of a merge.
-const aboutToMerge = "LOG Compact. Added"
-
-// awaitFile returns when a file can be made in dir. If a merge cannot make a table, also for lack of a descriptor, badger
-// v4.9 takes the table for one that was not needed, and drops its rows.
-func awaitFile(dir string) {
-	waitingTables.await(dir, func() bool {
-		err := probeFile(dir)
-		return err == nil || errors.Is(err, fs.ErrNotExist) // the DB was removed
+// awaitFile returns when a merge can make a file. A full disk is no failure of the merge: Room tells of it.
+func (g *guard) awaitFile() {
+	waitingTables.await(g.dir, func() bool {
+		err := probeFile(g.dir)
+		if err == nil || errors.Is(err, fs.ErrNotExist) { // the DB was removed
+			return true
+		}
+		if !isFull(err) {
+			g.failures.report(fmt.Errorf("no new table can be made in %s: %w", g.dir, cmp.Or(errors.Unwrap(err), err)))
+		}
+		return false
 	})
 }
 

@@ -12,6 +12,7 @@ var (
 	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has this alarm until it is admitted"}
 	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
 	checkDisk     = Urgency{Text: "today: check the disk of that host. The host fetches what it can from the others"}
+	willStall     = Urgency{Text: "today: if merges keep failing, writes on that host will stall"}
 	lastCopy      = Urgency{Text: "today: start a host that may read the values. After seven days, this host erases what may be the last copy"}
 )
 
@@ -201,6 +202,12 @@ var (
 			cause.DamagedValue: "check the disk; the repair is automatic. Restart the agent later to clear the alarm",
 			cause.DamagedRows:  "check the disk, and restart the agent now: it rebuilds its store",
 		},
+	})
+	MergeFailed = define(Kind{
+		Code: "merge-failed", Urgency: willStall, Ends: AtRestart,
+		Means:  "the database could not write a file while it merged its tables; no value is lost, and the agent tries again",
+		Detail: "Possible causes: an I/O error, a full pool below a thin volume, or a limit on memory, file size or open files",
+		Hint:   "check the disk of data_dir, the kernel's log (dmesg) and the agent's limits; then restart the agent to clear the alarm",
 	})
 	ValueLost = define(Kind{
 		Code: "value-lost", Urgency: checkDisk,

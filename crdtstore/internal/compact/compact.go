@@ -20,7 +20,6 @@
 package compact
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -172,9 +171,12 @@ func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err e
 	c.unreclaimed += dropped
 	if worthReclaiming(c.unreclaimed, c.loop.DB.Size()) || now && c.unreclaimed > 0 {
 		c.begin(Progress{Doing: "freeing disk space"})
-		c.unreclaimed, err = 0, c.loop.DB.Reclaim(ctx)
+		if err := c.loop.DB.Reclaim(ctx); err != nil {
+			return dropped, err
+		}
+		c.unreclaimed = 0
 	}
-	return dropped, cmp.Or(err, stays)
+	return dropped, stays
 }
 
 // worthReclaiming reports whether the space of dropped blocks pays for writing a store of this size anew. Their rows take about twice

@@ -37,6 +37,8 @@ type DB interface {
 	Verify(ctx context.Context) error
 	// Damaged returns a channel that is closed when such damage was met. From then on all reads and commits fail.
 	Damaged() <-chan struct{}
+	// FailedMerges returns a channel that has the error when the rows could not be written anew. They stay as they were.
+	FailedMerges() <-chan error
 	// Size returns about how many bytes Reclaim would have to write.
 	Size() int64
 	// Reclaim gives the space of deleted rows back to the file system. It returns when ctx ends.
