@@ -36,7 +36,8 @@ const (
 //   - This host is a bootstrap host: the members of a network would have dialled it by now. It knows that if it finds its own key at one
 //     of the addresses, or another host without a network has dialled it.
 //   - Every host that takes a connection at a bootstrap address, has called or is connected says that it has no network either.
-//   - For foundAfter, the kernel has had a route to another bootstrap host, if there is one. Without a route, silence says nothing.
+//   - For foundAfter, each bootstrap name has resolved or is known not to exist, and the kernel has had a route to another bootstrap
+//     host, if there is one. Otherwise this host is *blind*, and silence says nothing.
 //
 // Its goroutine is run. Its state is atomic.
 type founder struct {
@@ -55,8 +56,8 @@ type founder struct {
 	named atomic.Bool  // the bootstrap addresses have the peer ID of this host, or there are none
 	last  atomic.Pointer[[]answer]
 
-	unrouted    atomic.Pointer[string]    // see unroutedOf
-	routedSince atomic.Pointer[time.Time] // nil: it has never lacked a route
+	blind        atomic.Pointer[string]    // see blindnessOf
+	sightedSince atomic.Pointer[time.Time] // nil: it has never been blind
 }
 
 // answer is a host that has taken a connection at a bootstrap address.
@@ -130,7 +131,10 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	if !allBusy {
 		var trips []trip
 		answers, trips = fo.survey(ctx, fo.gate.Bootstrap())
-		fo.noteRoutes(unroutedOf(trips))
+		if ctx.Err() != nil { // the lookups were cut short
+			return
+		}
+		fo.noteBlindness(blindnessOf(trips))
 		allBusy = len(answers) > 0 && !slices.ContainsFunc(answers, func(a answer) bool { return a.id != "" })
 	}
 	fo.last.Store(&answers)
@@ -141,22 +145,31 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 		busy.failed(max(surveyFirst, took), max(foundAfter, busyRest*took))
 		return
 	}
-	since := *cmp.Or(fo.routedSince.Load(), &began)
-	due := ctx.Err() == nil && time.Since(since) >= foundAfter && fo.withoutRoute() == ""
+	since := *cmp.Or(fo.sightedSince.Load(), &began)
+	due := ctx.Err() == nil && time.Since(since) >= foundAfter && fo.blindness() == ""
 	if due && fo.isCandidate() && fo.obstacle() == "" {
 		fo.found()
 	}
 }
 
-// noteRoutes takes the result of unroutedOf. When a route appears, the members need their time to call.
-func (fo *founder) noteRoutes(unrouted string) {
-	if unrouted == "" && fo.withoutRoute() != "" {
-		fo.routedSince.Store(new(time.Now()))
+// noteBlindness takes the result of blindnessOf. When it ends, the members need their time to call.
+func (fo *founder) noteBlindness(why string) {
+	before := fo.blindness()
+	fo.blind.Store(&why)
+	switch {
+	case why == before:
+	case why == "":
+		fo.sightedSince.Store(new(time.Now()))
+	case fo.stages.stage() == firstsync.Alone:
+		fo.log.Warn("this host founds no network while "+why, "hint", fo.howToFound())
 	}
-	fo.unrouted.Store(&unrouted)
 }
 
-func (fo *founder) withoutRoute() string { return *cmp.Or(fo.unrouted.Load(), new("")) }
+func (fo *founder) blindness() string { return *cmp.Or(fo.blind.Load(), new("")) }
+
+func (fo *founder) howToFound() string {
+	return "to found one on purpose: add " + fo.ownAddress() + " to bootstrap on this host, take the other addresses out until it is ready, and run syncagent reload"
+}
 
 func (fo *founder) found() {
 	if fo.stages.arrive(firstsync.Alone) {
@@ -195,10 +208,10 @@ func (fo *founder) survey(ctx context.Context, targets []peeraddr.Target) (answe
 	}
 	for _, t := range targets {
 		asking.Go(func() {
-			places, err := fo.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
-			if nethost.NoRoute(err) {
+			places, err := fo.dialer.ResolveInEveryDomain(ctx, t.Addr) // the dialer reports a name that is not found
+			if nethost.Unanswered(err) {
 				mu.Lock()
-				trips = append(trips, trip{addr: t.Text, noRoute: true})
+				trips = append(trips, trip{addr: t.Text})
 				mu.Unlock()
 			}
 			for _, place := range places {
@@ -262,8 +275,8 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 	stage, obstacle := fo.stages.stage(), fo.obstacle()
 	connected := len(fo.sessions.members()) > 0
 	o.Answered = connected || obstacle != "" || stage == firstsync.Synced
-	unrouted := fo.withoutRoute()
-	o.Founding = fo.isCandidate() && unrouted == "" || connected && stage == firstsync.Alone
+	blindness := fo.blindness()
+	o.Founding = fo.isCandidate() && blindness == "" || connected && stage == firstsync.Alone
 	o.Looking = stage == firstsync.Alone && fo.admission.isMember() && fo.last.Load() == nil
 	o.Reached = fo.handshaker.greeted.Load()
 	o.Lines = fo.dialer.Unanswered()
@@ -278,9 +291,8 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 		o.Lines = append(o.Lines, "this host has met the network before, and waits for one of its members")
 	case obstacle != "":
 		o.Lines = append(o.Lines, obstacle)
-	case unrouted != "":
-		o.Lines = append(o.Lines, "this host founds no network while it has no route to "+unrouted,
-			"to found one on purpose: add "+fo.ownAddress()+" to bootstrap on this host, take the other addresses out until it is ready, and run syncagent reload")
+	case blindness != "":
+		o.Lines = append(o.Lines, "this host founds no network while "+blindness, fo.howToFound())
 	case o.Founding:
 		o.Lines = append(o.Lines, "a bootstrap host founds the network in a few seconds, unless a member shows up")
 	case fo.stages.own.ExpectsMembers():

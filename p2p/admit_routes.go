@@ -6,12 +6,31 @@ import (
 	"strings"
 )
 
-// trip is an attempt of a survey: to reach one IP address and port of a bootstrap address, or the name server for it.
+// trip is an attempt of a survey: to reach one IP address and port of a bootstrap address, or a lookup that got no answer.
 type trip struct {
 	addr    string
-	place   string // empty: the name server
+	place   string // empty: the lookup
 	self    bool   // this host has answered
 	noRoute bool
+}
+
+// blindnessOf says why the silence of the other bootstrap hosts proves nothing, or returns "". One name without an answer is enough:
+// its host may run, and be the only one that does.
+func blindnessOf(trips []trip) string {
+	var names []string
+	for _, t := range trips {
+		if t.place == "" {
+			names = append(names, t.addr)
+		}
+	}
+	if len(names) > 0 {
+		slices.Sort(names)
+		return "it waits for DNS to answer for " + strings.Join(names, ", ")
+	}
+	if unrouted := unroutedOf(trips); unrouted != "" {
+		return "it has no route to " + unrouted
+	}
+	return ""
 }
 
 // unroutedOf names the bootstrap addresses without a route, if there is no route to any other host. Otherwise it returns "".
@@ -22,8 +41,6 @@ func unroutedOf(trips []trip) string {
 		case slices.ContainsFunc(trips, t.isExplainedBy):
 		case !t.noRoute:
 			return ""
-		case t.place == "":
-			names = append(names, "the name server for "+t.addr)
 		default:
 			names = append(names, t.addr)
 		}

@@ -176,7 +176,16 @@ func (d *Dialer) FindPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at m
 // Resolve returns host:port for IP addresses of an address, which may have a host name. Their order is random, so that a later
 // attempt asks others.
 func (d *Dialer) Resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
-	addrs, err := d.Lookup.Resolve(ctx, a)
+	return resolve(ctx, d.Lookup, a)
+}
+
+// ResolveInEveryDomain is Resolve for a caller that relies on the answer that there is no such name. See nethost.Unanswered.
+func (d *Dialer) ResolveInEveryDomain(ctx context.Context, a ma.Multiaddr) ([]string, error) {
+	return resolve(ctx, d.Lookup.InEveryDomain(nethost.SearchDomains()), a)
+}
+
+func resolve(ctx context.Context, lookup nethost.Lookup, a ma.Multiaddr) ([]string, error) {
+	addrs, err := lookup.Resolve(ctx, a)
 	var places []string
 	for _, a := range addrs[:min(len(addrs), maxPlaces)] {
 		if len(a) < 2 {

@@ -1,0 +1,84 @@
+package nethost
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"strings"
+)
+
+// Unanswered reports whether a lookup has failed without the answer that there is no such name.
+func Unanswered(err error) bool {
+	lookup, ok := errors.AsType[*net.DNSError](err)
+	return ok && !lookup.IsNotFound
+}
+
+// InEveryDomain returns a Lookup that finds no such name only if that is the answer in each search domain, for each IP version.
+// The resolver tries them all, but returns one error only, and even with StrictErrors it hides a server that refuses.
+func (lookup Lookup) InEveryDomain(domains []string) Lookup {
+	return func(ctx context.Context, family, name string) ([]net.IP, error) {
+		ips, err := lookup(ctx, family, name)
+		failed, ok := errors.AsType[*net.DNSError](err)
+		if !ok || failed.IsTimeout { // to ask again would take as long again
+			return ips, err
+		}
+		versions := []string{family}
+		if family == "ip" {
+			versions = []string{"ip4", "ip6"}
+		}
+		for _, full := range fullNames(name, domains) {
+			for _, version := range versions {
+				ips, err = lookup(ctx, version, full)
+				if err == nil || Unanswered(err) {
+					return ips, err
+				}
+			}
+		}
+		return nil, err
+	}
+}
+
+// fullNames returns what a name may stand for. One without a dot stands for itself only if there is no domain: systemd-resolved
+// and others answer such a name with a failure even while DNS works.
+func fullNames(name string, domains []string) (names []string) {
+	if strings.HasSuffix(name, ".") {
+		return []string{name}
+	}
+	for _, domain := range domains {
+		names = append(names, name+"."+domain+".")
+	}
+	if strings.Contains(name, ".") || len(domains) == 0 {
+		names = append(names, name+".")
+	}
+	return names
+}
+
+// SearchDomains returns the domains in which the resolver looks for a name. Package net does not tell.
+func SearchDomains() []string {
+	conf, _ := os.ReadFile("/etc/resolv.conf") // the resolver does without it, too
+	host, _ := os.Hostname()
+	return searchDomains(string(conf), host)
+}
+
+// searchDomains follows resolv.conf(5): the last line counts, and without one the domain of the host's name.
+func searchDomains(conf, host string) (domains []string) {
+	_, own, _ := strings.Cut(host, ".")
+	listed := []string{own}
+	for line := range strings.Lines(conf) {
+		words := strings.Fields(line)
+		switch {
+		case len(words) > 0 && words[0] == "search":
+			listed = words[1:]
+		case len(words) > 1 && words[0] == "domain":
+			listed = words[1:2]
+		}
+	}
+	for _, domain := range listed {
+		domain = strings.TrimSuffix(domain, ".")
+		if domain != "" {
+			domains = append(domains, domain)
+		}
+	}
+	return domains
+}
