@@ -342,7 +342,6 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 	defer cancel()
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		began := time.Now()
 		s, hangUp, dialErr := ad.handshaker.connect(asking, place)
 		if dialErr != nil {
 			err = dialErr
@@ -356,7 +355,7 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 		}
 		err = ad.handshaker.asStranger(asking, s)
 		if err == nil && ad.gate.joining.Load() && ad.isMember() {
-			ad.connectTo(ctx, s, time.Since(began))
+			ad.connectTo(ctx, s)
 		}
 		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
 			return err
@@ -366,10 +365,10 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 }
 
 // connectTo connects to the member that has just admitted this host. If that fails, the dialer finds it again.
-func (ad *admission) connectTo(ctx context.Context, s sec.SecureConn, took time.Duration) {
+func (ad *admission) connectTo(ctx context.Context, s sec.SecureConn) {
 	at, err := manet.FromNetAddr(s.RemoteAddr())
 	if err == nil {
-		err = ad.dialer.ConnectAt(ctx, s.RemotePeer(), at, took)
+		err = ad.dialer.ConnectAt(ctx, s.RemotePeer(), at)
 	}
 	if err != nil {
 		ad.log.Debug("not connected after the handshake", "peer", s.RemotePeer(), "err", err)

@@ -92,7 +92,7 @@ func (h *handshaker) refuserClock() *time.Time { return h.refuserBase.Load() }
 // connect opens a connection for asStranger, on which nothing waits longer than ctx lasts.
 func (h *handshaker) connect(ctx context.Context, place string) (s sec.SecureConn, hangUp func(), err error) {
 	noting := nethost.TCP{Dial: func(ctx context.Context, place string) (net.Conn, error) {
-		c, err := h.tcp.DialSmall(ctx, place)
+		c, err := h.tcp.DialContext(ctx, "tcp", place)
 		if err == nil {
 			h.reached.Add(1)
 		}

@@ -195,7 +195,6 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string, 
 	if err != nil {
 		return "", err
 	}
-	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	s, hangUp, err := ad.handshaker.connect(asking, place)
@@ -220,5 +219,5 @@ func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string, 
 		}
 	}
 	ad.gate.resetHangUps(id)
-	return id, ad.dialer.ConnectAt(ctx, id, at.Addr, time.Since(began))
+	return id, ad.dialer.ConnectAt(ctx, id, at.Addr)
 }

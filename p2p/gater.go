@@ -24,11 +24,6 @@ const (
 	joinTime      = 3 * time.Second // the policy that admits a host has arrived by then
 	handshakeTime = time.Minute     // a host with an invitation has shown it by then, however busy it is
 	maxHangUps    = 1024            // peers whose hang-ups are counted
-
-	// A connection that lasts for muteAfter without a hello may be on a path that drops large packets: an earlier release completes the
-	// handshake of TCP with small ones. QUIC finds the size that passes, so for muteFor only QUIC is dialled.
-	muteAfter = 10 * time.Second
-	muteFor   = 10 * time.Second
 )
 
 // role is what a peer may do here. A higher one includes the lower ones.
@@ -73,7 +68,6 @@ func newGater(me identity, replica Replica, used *limits.Members, waiting *waiti
 type hangUps struct {
 	count    int
 	refusing time.Time // since when it has done so hangUpsToLog times; zero: it has not
-	mute     time.Time // when its last connection ended that was mute
 }
 
 func (g *gater) open()                 { g.opened.Store(true) }
@@ -170,16 +164,6 @@ func (g *gater) setHangUps(p peer.ID, change func(count int) int) (count int) {
 	return count
 }
 
-// noteMute notes that the connection which hungUp has just counted was mute.
-func (g *gater) noteMute(p peer.ID) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if h, counted := g.hangUps[p]; counted {
-		h.mute = time.Now()
-		g.hangUps[p] = h
-	}
-}
-
 // resetHangUps ends the count of hungUp.
 func (g *gater) resetHangUps(p peer.ID) { g.setHangUps(p, func(int) int { return 0 }) }
 
@@ -246,9 +230,7 @@ func (g *gater) IsMember(p peer.ID) bool {
 
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }
 
-func (g *gater) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
-	return time.Since(g.refusals(p).mute) > muteFor || peeraddr.Transport(a) != "tcp"
-}
+func (g *gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 
 func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool { return g.admits() }
 

@@ -16,7 +16,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/bubble"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
 )
@@ -117,42 +116,6 @@ func TestEchoNeedsLargePackets(t *testing.T) {
 		l.narrow.Store(true)
 		if err := b.node.Echo(t.Context(), a.self); err == nil || errors.Is(err, ErrLineBusy) {
 			t.Errorf("on a path that drops large packets: %v", err)
-		}
-	})
-}
-
-// TestPathThatDropsLargePacketsIsLeftToQUIC: a connection by TCP would carry nothing there.
-func TestPathThatDropsLargePacketsIsLeftToQUIC(t *testing.T) {
-	t.Parallel()
-	keys, policy := testMembers(t, 2)
-	a := start(t, "a", newFake(keys[0], policy), Options{})
-	b := start(t, "b", newFake(keys[1], policy), Options{Listen: []string{}})
-	l := lineTo(t, a)
-	l.narrow.Store(true)
-	_, byQUIC := peeraddr.ByTransport(a.node.addrs.own())
-	addrs := append(byQUIC, addrInfo(t, l.addr).Addrs...)
-	eventually(t, func() bool {
-		return a.node.gate.admits() && nethost.Connect(t.Context(), b.node.host, nil, a.self.PeerID(), addrs) == nil
-	}, "they connect")
-	for _, c := range b.node.host.Network().ConnsToPeer(a.self.PeerID()) {
-		if peeraddr.Transport(c.RemoteMultiaddr()) != "quic" {
-			t.Errorf("connected by %s", c.RemoteMultiaddr())
-		}
-	}
-}
-
-func TestQUICIsDialledAfterAMuteConnection(t *testing.T) {
-	g := testGater(t, newFake(testKey(t), nil))
-	byTCP, byQUIC := ma.StringCast("/ip4/127.0.0.1/tcp/1"), ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
-	bubble.Test(t, func(t *testing.T) {
-		g.hungUp("b")
-		g.noteMute("b")
-		if g.InterceptAddrDial("b", byTCP) || !g.InterceptAddrDial("b", byQUIC) || !g.InterceptAddrDial("c", byTCP) {
-			t.Error("it is not TCP to that peer that is left out")
-		}
-		time.Sleep(muteFor + time.Second)
-		if !g.InterceptAddrDial("b", byTCP) {
-			t.Error("a peer without QUIC is never dialled again")
 		}
 	})
 }

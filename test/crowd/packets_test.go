@@ -12,7 +12,7 @@ const dropLargePackets = `table ip tunnel {
 }
 `
 
-// The router drops large packets silently, so TCP stalls. The hub announces an unreachable address, as a cloud host does.
+// The router drops large packets silently. The hub announces an unreachable address, as a cloud host does.
 func TestHostJoinsAndReturnsOverAPathThatDropsLargePackets(t *testing.T) {
 	if *size < minHosts || *size > smallFleet || *keep != "" {
 		t.Skip("make crowd runs it beside a small fleet")

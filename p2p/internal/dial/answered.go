@@ -14,25 +14,19 @@ import (
 	"syncagent/p2p/internal/nethost"
 )
 
-// Bootstrap addresses and announced ones usually name TCP only, and behind NAT the peer's record has no other way to that place. On a
-// path that drops large packets, the handshake of TCP hangs. QUIC then joins the dial, at the same port.
+// Bootstrap addresses and announced ones usually name TCP only, and behind NAT the peer's record has no other way to that place. If a
+// firewall or a proxy takes the connection and passes nothing on, the handshake hangs. QUIC then joins the dial, at the same port.
 
-const (
-	hangsAfter  = 10 * time.Second // a dial that nobody takes has failed by then, and one over a slow line has connected
-	hangsSooner = 2 * time.Second  // the same after a handshake with small packets,
-	hangsFactor = 4                // plus so many times what that has taken
-)
+const hangsAfter = 10 * time.Second // a dial that nobody takes has failed by then, and one over a slow line has connected
 
-// ConnectAt dials a peer at the address at which it has just answered a handshake, which took some time. That address may be a load
-// balancer.
-func (d *Dialer) ConnectAt(ctx context.Context, id peer.ID, at ma.Multiaddr, took time.Duration) error {
+// ConnectAt dials a peer at the address at which it has just answered a handshake. That address may be a load balancer.
+func (d *Dialer) ConnectAt(ctx context.Context, id peer.ID, at ma.Multiaddr) error {
 	nethost.NoteAnswer(d.o.Host, id, at)
-	addrs := []ma.Multiaddr{at}
-	return d.orByQUIC(ctx, id, addrs, min(hangsSooner+hangsFactor*took, hangsAfter), func() error { return d.Connect(ctx, id, addrs) })
+	return d.Connect(ctx, id, []ma.Multiaddr{at})
 }
 
-// orByQUIC calls dial. If that hangs for some time, it also dials QUIC wherever the addresses have only TCP.
-func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, after time.Duration, dial func() error) error {
+// orByQUIC calls dial. If that hangs, it also dials QUIC wherever the addresses have only TCP.
+func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, dial func() error) error {
 	more := missingQUIC(addrs)
 	if len(more) == 0 || d.o.TCP.Dial != nil { // a network in memory must not get a real socket
 		return dial()
@@ -40,7 +34,7 @@ func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr,
 	hanging, returned := context.WithCancel(ctx)
 	var byQUIC sync.WaitGroup
 	byQUIC.Go(func() {
-		if pause.For(hanging, after) && !d.isConnected(id) {
+		if pause.For(hanging, hangsAfter) && !d.isConnected(id) {
 			_ = d.Connect(ctx, id, more) // the error of TCP says more
 		}
 	})

@@ -44,7 +44,7 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		}
 		d.o.Gate.Pin(a.Text, r.id)
 	}
-	r.err = d.orByQUIC(ctx, r.id, a.addrs, hangsAfter, func() (err error) {
+	r.err = d.orByQUIC(ctx, r.id, a.addrs, func() (err error) {
 		r.answered, err = d.connectBy(ctx, r.id, a)
 		return err
 	})
@@ -69,13 +69,12 @@ func (d *Dialer) connectBy(ctx context.Context, id peer.ID, a attempt) (answered
 
 // probeAndConnect is try for an address whose peer is not known.
 func (d *Dialer) probeAndConnect(ctx context.Context, a attempt) result {
-	began := time.Now()
 	id, at, err := d.FindPeer(ctx, a.Addr)
 	if self := id == d.o.Host.ID(); self || err != nil {
 		return result{of: a, self: self, err: err}
 	}
 	d.o.Gate.Pin(a.Text, id)
-	return result{of: a, id: id, err: d.ConnectAt(ctx, id, at, time.Since(began))}
+	return result{of: a, id: id, err: d.ConnectAt(ctx, id, at)}
 }
 
 // memberAt saves the probe of the first attempt if a member has this address in its record. Otherwise it returns "".

@@ -8,7 +8,7 @@
 // ones that were connected last. It keeps trying the preferred ones. Retired hosts are not dialled here: admission.absentLoop of
 // package p2p looks for them.
 //
-// TCP is dialled first, and QUIC where TCP or large packets do not pass. A host that accepts a connection may be busy: it has 15
+// TCP is dialled first, and QUIC where TCP does not pass. A host that accepts a connection may be busy: it has 15
 // seconds for the handshake. The lookup of a name has 30 seconds of its own.
 package dial
 

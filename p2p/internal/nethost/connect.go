@@ -115,7 +115,7 @@ func Connect(ctx context.Context, h host.Host, lookup Lookup, id peer.ID, addrs 
 // congestion, as Reno does.
 const longTrip = 100 * time.Millisecond
 
-// BetterByTCP reports whether c is a connection by QUIC over a long line on which the peer also answers by TCP, with full packets, at the
+// BetterByTCP reports whether c is a connection by QUIC over a long line on which the peer also answers by TCP, at the
 // port of one of addrs. QUIC wins despite the head start of TCP if a packet is lost, or if the line comes back in the middle of an attempt.
 func (t TCP) BetterByTCP(ctx context.Context, key crypto.PrivKey, c network.Conn, addrs []ma.Multiaddr) bool {
 	var overQUIC *quic.Conn
@@ -123,6 +123,6 @@ func (t TCP) BetterByTCP(ctx context.Context, key crypto.PrivKey, c network.Conn
 	if len(byTCP) == 0 || !c.As(&overQUIC) || overQUIC.ConnectionStats().MinRTT < longTrip {
 		return false
 	}
-	id, _, err := t.probe(ctx, key, net.JoinHostPort(c.RemoteMultiaddr()[0].Value(), byTCP[0][1].Value()), padded)
+	id, _, err := t.Probe(ctx, key, net.JoinHostPort(c.RemoteMultiaddr()[0].Value(), byTCP[0][1].Value()))
 	return err == nil && id == c.RemotePeer()
 }

@@ -13,9 +13,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,7 +23,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
@@ -130,7 +127,7 @@ const headStart = 2500 * time.Millisecond
 
 // tcpFirst has a peer dialled by QUIC only if TCP does not connect within headStart. A large sync by QUIC takes half as much processor
 // time again on both sides, as each packet passes through the program. On a long line that loses packets it takes seven
-// times as long as TCP with BBR. QUIC connects hosts where only UDP or only small packets pass, and two that can dial but not be dialled.
+// times as long as TCP with BBR. QUIC connects hosts where only UDP passes, and two that can dial but not be dialled.
 func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 	byTCP, byQUIC := peeraddr.ByTransport(addrs)
 	ranked := swarm.DefaultDialRanker(byTCP)
@@ -144,14 +141,10 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// padded is the list of muxers that the handshake of Noise carries, filled up by one that nobody takes. The handshake then needs full
-// packets, so on a path that drops those it fails and leaves the peer to QUIC, which finds the size that passes.
-var padded = append(slices.Clip(muxers), upgrader.StreamMuxer{ID: protocol.ID("/" + strings.Repeat("-", 1500))})
-
 // addTransports adds TCP, with Noise and yamux, and QUIC. TCP has no TLS, whose certificates depend on the clocks of both sides.
 // Earlier releases ask for TLS first, and then take Noise.
 func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, tcp TCP, more []quicreuse.Option, meet MeetStranger) error {
-	overNoise, err := noise.New(noise.ID, key, padded)
+	overNoise, err := noise.New(noise.ID, key, muxers)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
-	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	ma "github.com/multiformats/go-multiaddr"
@@ -35,14 +34,9 @@ func (e NobodyError) Unwrap() error { return e.error }
 // that the peer holds the key; trust comes from the policy. The handshake shows our own key, so that a peer that refuses us
 // logs the right one. A host that takes the connection is there, and may be busy.
 func (t TCP) Probe(ctx context.Context, key crypto.PrivKey, to string) (id peer.ID, at ma.Multiaddr, err error) {
-	return t.probe(ctx, key, to, muxers)
-}
-
-// probe is Probe with the muxers that the handshake names.
-func (t TCP) probe(ctx context.Context, key crypto.PrivKey, to string, named []upgrader.StreamMuxer) (id peer.ID, at ma.Multiaddr, err error) {
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
-	s, err := t.secured(ctx, key, to, noise.ID, named)
+	s, err := t.Secured(ctx, key, to, noise.ID)
 	if err != nil {
 		return "", nil, err
 	}
@@ -70,12 +64,8 @@ func ProbeQUIC(ctx context.Context, key crypto.PrivKey, to string) (peer.ID, err
 
 // Secured connects to host:port by TCP, secures the connection by Noise under the protocol name proto, and accepts any peer. ctx
 // must have a deadline; the connection ends with it.
-func (t TCP) Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID) (sec.SecureConn, error) {
-	return t.secured(ctx, key, to, proto, muxers)
-}
-
-func (t TCP) secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID, named []upgrader.StreamMuxer) (_ sec.SecureConn, err error) {
-	secure, err := noise.New(proto, key, named)
+func (t TCP) Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID) (_ sec.SecureConn, err error) {
+	secure, err := noise.New(proto, key, muxers)
 	if err != nil {
 		return nil, err
 	}

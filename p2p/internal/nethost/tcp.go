@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"syscall"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peerstore"
@@ -20,54 +21,62 @@ type TCP struct {
 	Listen func(hostPort string) (net.Listener, error)
 }
 
+// smallSegment fits into 1,280 bytes with all headers, which is the least MTU of IPv6. Some paths drop larger packets in silence, and
+// TCP would then stall for good. Small segments cost CPU time only where the kernel cannot batch them: up to 13 % in a large sync.
+const smallSegment = 1200
+
+// keepAlive is the library's period for accepted connections.
+const keepAlive = 30 * time.Second
+
+// useSmallSegments limits the packets of both directions, as the handshake tells the other side.
+func useSmallSegments(fd uintptr) {
+	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallSegment) // most paths do without
+}
+
 // DialContext dials TCP, also at the stand-ins for link-local addresses.
 func (t TCP) DialContext(ctx context.Context, network, hostPort string) (net.Conn, error) {
 	if t.Dial != nil {
 		return t.Dial(ctx, hostPort)
 	}
-	return new(net.Dialer).DialContext(ctx, network, behindStandIn(hostPort))
+	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error { return c.Control(useSmallSegments) }}
+	return d.DialContext(ctx, network, behindStandIn(hostPort))
 }
 
-// smallSegment fits into 1,280 bytes with all headers, which is the least MTU of IPv6.
-const smallSegment = 1200
-
-// DialSmall dials a connection on which both sides send small packets. It is for the handshake of strangers, which carries policies and
-// cannot change to QUIC on a path that drops large ones.
-func (t TCP) DialSmall(ctx context.Context, hostPort string) (net.Conn, error) {
-	if t.Dial != nil {
-		return t.Dial(ctx, hostPort)
+// listen asks for small segments, too: the caller may be a proxy or an earlier release. It does not reuse ports, or a second agent on the
+// same port would get half of the connections instead of an error.
+func (t TCP) listen(network, hostPort string) (net.Listener, error) {
+	if t.Listen != nil {
+		return t.Listen(hostPort)
 	}
-	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallSegment) // most paths do without
+	config := net.ListenConfig{KeepAlive: keepAlive, Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) { // accepted connections inherit both
+			useSmallSegments(fd)
+			_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}) // as the library: close by a reset
 		})
 	}}
-	return d.DialContext(ctx, "tcp", behindStandIn(hostPort))
+	config.SetMultipathTCP(false) // most kernels cannot limit its segments
+	return config.Listen(context.Background(), network, hostPort)
 }
 
 func (t TCP) transport(up transport.Upgrader, resources network.ResourceManager, peers peerstore.PeerMetadata) (transport.Transport, error) {
 	dialer := func(ma.Multiaddr) (tcp.ContextDialer, error) { return t, nil }
-	// If ports were reused, a second agent on the same port would get half of the connections instead of an error.
 	own, err := tcp.NewTCPTransport(up, resources, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(dialer))
-	if t.Listen == nil {
-		return repeating{own, peers}, err
-	}
-	return &listensElsewhere{repeating{own, peers}, up, t.Listen}, err
+	return &listensElsewhere{repeating{own, peers}, up, t.listen}, err
 }
 
 // listensElsewhere is the library's transport with other listeners, for which that has no option.
 type listensElsewhere struct {
 	repeating
 	up     transport.Upgrader
-	listen func(hostPort string) (net.Listener, error)
+	listen func(network, hostPort string) (net.Listener, error)
 }
 
 func (t *listensElsewhere) Listen(a ma.Multiaddr) (transport.Listener, error) {
-	_, hostPort, err := manet.DialArgs(a)
+	family, hostPort, err := manet.DialArgs(a)
 	if err != nil {
 		return nil, err
 	}
-	plain, err := t.listen(hostPort)
+	plain, err := t.listen(family, hostPort)
 	if err != nil {
 		return nil, err
 	}
