@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 )
 
 // Filter holds parsed patterns. The zero value selects everything.
@@ -171,42 +170,6 @@ func (f *Filter) LeavesOut(rel string, dir bool) bool {
 func matchAny(patterns [][]string, segments []string) bool {
 	return slices.ContainsFunc(patterns, func(p []string) bool { return covers(p, segments) })
 }
-
-// Escape returns a pattern that matches only this name or path.
-func Escape(name string) string {
-	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "?", "\\?", "[", "\\[", " ", "[ ]", ",", "[,]").Replace(name)
-}
-
-// Exactly returns a pattern for one relative path, which New does not also read as relative to one of these roots.
-func Exactly(rel string, roots ...string) string {
-	pattern := "/" + Escape(rel)
-	belowRoot := func(root string) bool {
-		return root != "/" && strings.HasPrefix(pattern, strings.TrimSuffix(root, "/")+"/")
-	}
-	if !slices.ContainsFunc(roots, belowRoot) {
-		return pattern
-	}
-	_, size := utf8.DecodeRuneInString(rel) // a class of one character matches the same, and is another text
-	first := rel[:size]
-	if strings.Contains(`\^!-]`, first) {
-		first = `\` + first
-	}
-	return "/[" + first + "]" + Escape(rel[size:])
-}
-
-// OnlyName returns the name in the root if include patterns select just one, as for a single file. Otherwise it returns "".
-func OnlyName(include []string) string {
-	if len(include) != 1 {
-		return ""
-	}
-	name := unescape.Replace(path.Base(include[0]))
-	if include[0] != "/"+Escape(name) {
-		return ""
-	}
-	return name
-}
-
-var unescape = strings.NewReplacer(`\\`, `\`, `\*`, "*", `\?`, "?", `\[`, "[", "[ ]", " ", "[,]", ",")
 
 // covers reports whether the pattern matches the path or a directory above it.
 func covers(pattern, segments []string) bool {

@@ -41,7 +41,7 @@ func (s Single) Shares() bool { return s.hasJournalOf(s.File) }
 // HasDirectory reports whether the mirror exists in the other form. Its marker shows that if the journal is lost, or another process's.
 func (s Single) HasDirectory() bool {
 	marker := rootdir.MarkerAt(s.dir(), "")
-	namesFile := slices.Equal(marker.Include, onlyFile(s.name()))
+	namesFile := filter.OnlyName(marker.Include) == s.name()
 	if s.hasJournalOf(s.dir()) && (namesFile || len(marker.Include) == 0) {
 		return true
 	}
