@@ -31,12 +31,36 @@ func errKeyTookInput() error {
 	return Usagef("the key and other input cannot come from the same pipe").WithHint("give one of them as a file, or as <(COMMAND)")
 }
 
-// Open is OpenFile for an input that may be -, standard input.
+// Open is OpenFile for an input that may be -, standard input. The command can be interrupted while it waits for a pipe or reads a device.
 func (env *Env) Open(what, name string) (io.ReadCloser, error) {
 	if name == "-" {
 		return io.NopCloser(env.Stdin), nil
 	}
-	return OpenFile(what, name)
+	if userfile.IsRegular(userfile.ExpandHome(name)) {
+		return OpenFile(what, name)
+	}
+	ctx := env.Stdin.ctx
+	type result struct {
+		file *os.File
+		err  error
+	}
+	opened := make(chan result, 1)
+	go func() { // a named pipe blocks until it has a writer
+		f, err := OpenFile(what, name)
+		opened <- result{f, err}
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case r := <-opened:
+		if r.err != nil {
+			return nil, r.err
+		}
+		return struct {
+			io.Reader
+			io.Closer
+		}{&Input{ctx, r.file}, r.file}, nil
+	}
 }
 
 // TextOf returns the text that an argument stands for: the content of @FILE, standard input for -, or the argument itself. Seen

@@ -2,32 +2,37 @@ package convert
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/ioerr"
 )
 
 // Dir is an open directory whose files are values.
 type Dir struct {
 	tree
-	name string
+	name   string
+	within *filter.Filter
 }
 
 // OpenDir opens a directory. With follow, its symbolic links are followed, wherever they lead.
 func OpenDir(name string, follow bool) (Dir, error) {
 	if follow {
-		return Dir{followed(name), name}, nil
+		return Dir{followed(name), name, &filter.Filter{}}, nil
 	}
 	root, err := os.OpenRoot(name)
-	return Dir{root, name}, err
+	return Dir{root, name, &filter.Filter{}}, err
+}
+
+// Within returns the part of the directory that a filter selects. The rest is not opened.
+func (d Dir) Within(f *filter.Filter) Dir {
+	d.within = f
+	return d
 }
 
 // Read calls fn for every file at and below the directory, depth first, names ascending.
@@ -123,80 +128,6 @@ func (d followed) Lstat(name string) (fs.FileInfo, error) {
 	return os.Stat(filepath.Join(string(d), name))
 }
 func (followed) Close() error { return nil }
-
-// walk calls fn for every regular file below a directory, depth first, names ascending, and with an error for everything that is
-// neither file nor directory or cannot be read.
-func (d Dir) walk(fn func(name string, err error) error) error {
-	dirs := []string{"."}
-	for len(dirs) > 0 {
-		dir := dirs[len(dirs)-1]
-		dirs = dirs[:len(dirs)-1]
-		entries, err := readDir(d, dir)
-		if err != nil && dir == "." {
-			return fmt.Errorf("read directory: %w", err)
-		}
-		if err != nil {
-			if err := fn(dir, ioerr.Reason(err)); err != nil {
-				return err
-			}
-			continue
-		}
-		var below []string
-		for _, e := range entries {
-			name := path.Join(dir, e.Name())
-			kind, err := kindOf(d, name, e.Type())
-			if err == nil && kind.IsDir() {
-				below = append(below, name)
-				continue
-			}
-			if err == nil && !kind.IsRegular() {
-				err = Irregular(kind)
-			}
-			if err := fn(name, err); err != nil {
-				return err
-			}
-		}
-		slices.Reverse(below)
-		dirs = append(dirs, below...)
-	}
-	return nil
-}
-
-// kindOf returns the kind of a file, or of what a link leads to if the tree follows it.
-func kindOf(t tree, name string, kind fs.FileMode) (fs.FileMode, error) {
-	if kind&fs.ModeSymlink == 0 {
-		return kind, nil
-	}
-	info, err := t.Lstat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, errors.New("a symbolic link to nothing")
-	}
-	if err != nil {
-		return 0, ioerr.Reason(err)
-	}
-	if !info.IsDir() {
-		return info.Mode().Type(), nil
-	}
-	for above := path.Dir(name); ; above = path.Dir(above) {
-		if up, err := t.Lstat(above); err == nil && os.SameFile(up, info) {
-			return 0, errors.New("a symbolic link to a directory that it is in")
-		}
-		if above == "." {
-			return fs.ModeDir, nil
-		}
-	}
-}
-
-func readDir(t tree, name string) ([]fs.DirEntry, error) {
-	d, err := t.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close() //nolint:errcheck // read only
-	entries, err := d.ReadDir(-1)
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return entries, err
-}
 
 // openRegular opens a file that must still be regular. If a pipe took its place, O_NONBLOCK keeps the open from blocking.
 func openRegular(t tree, name string) (*os.File, fs.FileInfo, error) {

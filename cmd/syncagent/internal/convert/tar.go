@@ -35,18 +35,34 @@ func readTar(in *bufio.Reader, fn func(*Value) error) error {
 		if err := readArchive(in, fn); err != nil {
 			return err
 		}
-		for next := byte(0); next == 0; {
-			var err error
-			next, err = in.ReadByte()
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil {
-				return at("tar", err)
-			}
+		err := skipPadding(in)
+		if errors.Is(err, io.EOF) {
+			return nil
 		}
-		_ = in.UnreadByte()
+		if err != nil {
+			return at("tar", err)
+		}
 	}
+}
+
+// maxPadding bounds the zeros after an archive. A device can have no end of them.
+const maxPadding = 1 << 30
+
+// skipPadding reads up to the next byte that is not zero.
+func skipPadding(in *bufio.Reader) error {
+	for skipped := 0; skipped <= maxPadding; {
+		if _, err := in.Peek(1); err != nil {
+			return err
+		}
+		buffered, _ := in.Peek(in.Buffered())
+		rest := bytes.TrimLeft(buffered, "\x00")
+		zeros, _ := in.Discard(len(buffered) - len(rest))
+		if len(rest) > 0 {
+			return nil
+		}
+		skipped += zeros
+	}
+	return fmt.Errorf("more than %d MiB of zeros follow the end of the archive", maxPadding>>20)
 }
 
 func readArchive(in io.Reader, fn func(*Value) error) error {

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filter"
 	"syncagent/internal/shell"
 )
 
@@ -192,11 +193,7 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		if err != nil {
 			return in, cli.ReadFailure("directory", name, err)
 		}
-		in = writer.Input{Read: files.Read, Names: files.Names, Count: files.Count, Close: files.Close}
-		if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
-			in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
-		}
-		return in, nil
+		return o.directory(files), nil
 	}
 	stream, err := env.Open("input", name)
 	if err != nil {
@@ -211,6 +208,16 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		})
 	}
 	return writer.Input{Read: read, Keep: kept.keep, Close: stream.Close}, nil
+}
+
+// directory returns the input that has the files of a directory.
+func (o *importOptions) directory(files convert.Dir) writer.Input {
+	in := writer.Input{Read: files.Read, Names: files.Names, Count: files.Count, Close: files.Close}
+	in.Within = func(f *filter.Filter) writer.Input { return o.directory(files.Within(f)) }
+	if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
+		in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
+	}
+	return in
 }
 
 // parseMode sets Mode from --mode.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -60,10 +59,11 @@ type Importer struct {
 	links   int                 // of them, symbolic links
 	remarks map[string]remarked // what was left out because nobody misses it
 
-	intent    intent    // only with --wait
-	unwritten unwritten // only with --diff
-	uncounted error     // the last reason why has could not tell
-	sheltered bool      // a value came from a private place, so those that --diff shows as deleted may have, too
+	intent       intent          // only with --wait
+	unwritten    unwritten       // only with --diff
+	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
+	uncounted    error           // the last reason why has could not tell
+	sheltered    bool            // a value came from a private place, so those that --diff shows as deleted may have, too
 }
 
 // importReport counts what an import did.
@@ -89,7 +89,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
-		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet,
+		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
 	}
 	return i, nil
 }
@@ -105,8 +105,10 @@ func (i *Importer) Close() {
 func (i *Importer) Copy(ctx context.Context, in Input) error {
 	i.started = time.Now()
 	i.stream = in.Count == nil
+	whole := in
 	if !i.stream {
 		i.dir = i.source
+		in = in.Within(i.filter)
 	}
 	i.bar = i.writer.NewProgress("importing", "files")
 	defer i.bar.End()
@@ -116,7 +118,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	var err error
 	if i.Delete {
-		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, in, gaps) }
+		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, whole, gaps) }
 		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
 	}
 	if err == nil && i.Delete {
@@ -214,43 +216,6 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 	return has
 }
 
-// link imports a file of an archive whose content came before under another name. The store has it by now, unless it was a
-// copy of the kubelet.
-func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
-	target := record.Join(i.prefix, v.Link)
-	if content, kept := i.kubelet.leftOut.contents[target]; kept {
-		return i.linkToUnwritten(ctx, path, v, content)
-	}
-	err := i.compareBatch(ctx)
-	if err == nil {
-		err = i.writer.Flush(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	lost := fmt.Errorf("a hard link to %q, which was not imported", v.Link)
-	if !i.filter.Takes(v.Link) || slices.Contains(i.skipped, target) {
-		return i.skip(path, v.Name, lost)
-	}
-	if content, changed := i.unwritten.contents[target]; changed {
-		return i.linkToUnwritten(ctx, path, v, content)
-	}
-	_, content, err := i.env.Agent().Download(ctx, target, "")
-	switch {
-	case api.CodeOf(err) == api.CodeNotFound && i.DryRun && !i.Diff:
-		i.report.Written++
-		i.writer.Announce("put", path)
-		return nil
-	case api.CodeOf(err) == api.CodeNotFound:
-		return i.skip(path, v.Name, lost)
-	case err != nil:
-		return err
-	}
-	defer content.Close() //nolint:errcheck // read only
-	v.Content = content
-	return i.put(ctx, path, v)
-}
-
 // unreadable leaves a file out, or ends the import if the whole input is invalid.
 func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
 	if errors.Is(err, convert.ErrInput) {
@@ -330,9 +295,10 @@ func checkWritable(path string) error {
 
 // Input is an open directory or stream.
 type Input struct {
-	Read  func(fn func(*convert.Value) error) error
-	Names func(fn func(*convert.Value) error) error // Read without contents; only of a directory
-	Count func() int                                // of files; nil: it is a stream
-	Keep  func() bool                               // lets a stream be read more than once, unless it is too long
-	Close func() error
+	Read   func(fn func(*convert.Value) error) error
+	Names  func(fn func(*convert.Value) error) error // Read without contents; only of a directory
+	Within func(*filter.Filter) Input                // the part that a filter selects; only of a directory
+	Count  func() int                                // of files; nil: it is a stream
+	Keep   func() bool                               // lets a stream be read more than once, unless it is too long
+	Close  func() error
 }

@@ -15,17 +15,22 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// putLarge writes a file over 256 KiB by itself, after the files before it. A file over the agent's limit is left out. If the store may
-// have the same content, the file is compared first. A stream can be read only once: it is compared while it is sent, and the upload is
-// cancelled at its end. A file of a directory stays pending until the next change or the end of the import, since its write has to say
-// whether it is the last one.
+// putLarge writes a file over 256 KiB by itself, ahead of the small files that wait, so that these stay in one write. A file over the
+// agent's limit is left out. If the store may have the same content, the file is compared first. A stream can be read only once: it is
+// compared while it is sent, and the upload is cancelled at its end. A file of a directory stays pending until the next change or the end
+// of the import, since its write has to say whether it is the last one.
 func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, value io.Reader) error {
 	if i.writer.hold {
 		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
 			WithHint("`syncagent put` writes larger ones, for all hosts at once")
 	}
-	if err := i.compareBatch(ctx); err != nil {
-		return err
+	i.bytes -= len(i.waits[path].content)
+	delete(i.waits, path)                        // of two values for one path the later counts
+	inOrder := i.Diff || (i.DryRun && !i.stream) // the other dry runs need the waiting contents for hard links
+	if inOrder {
+		if err := i.compareBatch(ctx); err != nil {
+			return err
+		}
 	}
 	have, err := i.ask(ctx, []string{path})
 	if err != nil {
@@ -115,7 +120,9 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	path := l.put.GetPath()
 	i.writer.Announce("put", path)
 	var done *apiv1.WriteResponse
-	if !i.DryRun {
+	if i.DryRun {
+		i.plannedLarge[path] = true
+	} else {
 		done, err = i.writer.putLarge(ctx, l.put, content, last)
 	}
 	switch {

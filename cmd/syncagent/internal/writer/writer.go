@@ -185,12 +185,9 @@ func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) e
 	return nil
 }
 
-// putLarge writes a value over 256 KiB, after the collected changes. Last says that no change follows.
+// putLarge writes a value over 256 KiB, ahead of the collected changes. Last says that no further change is added.
 func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
-	if err := w.Flush(ctx); err != nil {
-		return nil, err
-	}
-	return w.send(ctx, PutOps(put), content, last)
+	return w.send(ctx, PutOps(put), content, last && len(w.ops) == 0)
 }
 
 // Flush sends the collected changes, before further ones.

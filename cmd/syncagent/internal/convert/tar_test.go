@@ -1,0 +1,27 @@
+package convert
+
+import (
+	"errors"
+	"io"
+	"testing"
+
+	"syncagent/internal/testslow"
+)
+
+type zeros struct{}
+
+func (zeros) Read(b []byte) (int, error) {
+	clear(b)
+	return len(b), nil
+}
+
+func TestPaddingOfAnArchiveHasAnEnd(t *testing.T) {
+	testslow.Mark(t)
+	ignore := func(*Value) error { return nil }
+	if err := Read(io.LimitReader(zeros{}, 20<<20), "tar", ignore); err != nil {
+		t.Errorf("an empty archive with padding: %v", err)
+	}
+	if err := Read(zeros{}, "tar", ignore); !errors.Is(err, ErrInput) {
+		t.Errorf("endless zeros: got %v, want a refusal", err)
+	}
+}

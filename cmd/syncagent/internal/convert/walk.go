@@ -1,0 +1,113 @@
+package convert
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"syncagent/internal/ioerr"
+)
+
+// maxNestedLinks bounds the links to directories that a walk meets behind another such link. They multiply: ten directories that
+// link to each other have ten million paths.
+const maxNestedLinks = 100_000
+
+// walked is a directory on the way of a walk.
+type walked struct {
+	name   string
+	parent *walked     // nil at the top
+	linked bool        // the way to it has a symbolic link
+	info   fs.FileInfo // set when it is read
+}
+
+// walk calls fn for every selected regular file below a directory, depth first, names ascending, and with an error for everything that
+// is neither file nor directory or cannot be read.
+func (d Dir) walk(fn func(name string, err error) error) error {
+	dirs := []*walked{{name: "."}}
+	nestedLinks := 0
+	for len(dirs) > 0 {
+		dir := dirs[len(dirs)-1]
+		dirs = dirs[:len(dirs)-1]
+		entries, err := dir.read(d)
+		if err != nil && dir.parent == nil {
+			return fmt.Errorf("read directory: %w", err)
+		}
+		if err != nil {
+			if err := fn(dir.name, ioerr.Reason(err)); err != nil {
+				return err
+			}
+			continue
+		}
+		var below []*walked
+		for _, e := range entries {
+			name := path.Join(dir.name, e.Name())
+			if d.within.SkipsDir(name) {
+				continue
+			}
+			isLink := e.Type()&fs.ModeSymlink != 0
+			kind, err := dir.kindOf(d, name, e.Type())
+			if isLink && dir.linked && kind.IsDir() {
+				nestedLinks++
+			}
+			switch {
+			case nestedLinks > maxNestedLinks:
+				return errorf("its links to directories lead to more than %d further ones, such as %q", maxNestedLinks, name).
+					WithHint("leave out the directories that link to each other with --exclude")
+			case err == nil && kind.IsDir():
+				below = append(below, &walked{name: name, parent: dir, linked: dir.linked || isLink})
+				continue
+			case !d.within.Takes(name):
+				continue
+			case err == nil && !kind.IsRegular():
+				err = Irregular(kind)
+			}
+			if err := fn(name, err); err != nil {
+				return err
+			}
+		}
+		slices.Reverse(below)
+		dirs = append(dirs, below...)
+	}
+	return nil
+}
+
+// kindOf returns the kind of a file in the directory, or of what a link leads to if the tree follows it.
+func (w *walked) kindOf(t tree, name string, kind fs.FileMode) (fs.FileMode, error) {
+	if kind&fs.ModeSymlink == 0 {
+		return kind, nil
+	}
+	info, err := t.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, errors.New("a symbolic link to nothing")
+	}
+	if err != nil {
+		return 0, ioerr.Reason(err)
+	}
+	for above := w; above != nil; above = above.parent {
+		if os.SameFile(above.info, info) {
+			return fs.ModeDir, errors.New("a symbolic link to a directory that it is in")
+		}
+	}
+	return info.Mode().Type(), nil
+}
+
+// read returns the entries of the directory, sorted.
+func (w *walked) read(t tree) ([]fs.DirEntry, error) {
+	d, err := t.OpenFile(w.name, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close() //nolint:errcheck // read only
+	w.info, err = d.Stat()
+	if err != nil {
+		return nil, err
+	}
+	entries, err := d.ReadDir(-1)
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
+}
