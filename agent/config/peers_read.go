@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/parser"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/nesting"
 	"syncagent/sync/template"
 )
 
@@ -135,6 +136,9 @@ func (c *foreignConfig) readFile(name string) error {
 
 // readConsul reads one file of consul-template.
 func (c *foreignConfig) readConsul(name string, text []byte) error {
+	if err := nesting.Check(string(text)); err != nil {
+		return err
+	}
 	all := block{}
 	if err := hcl.Decode(&all, string(text)); err != nil {
 		if at, ok := errors.AsType[*parser.PosError](err); ok {
@@ -273,6 +277,9 @@ func (c *foreignConfig) confdPrefix(dir string) (string, error) {
 }
 
 func parseTOML(text []byte) (block, error) {
+	if err := nesting.Check(string(text)); err != nil {
+		return nil, err
+	}
 	var all block
 	if err := toml.Unmarshal(text, &all); err != nil {
 		if at, ok := errors.AsType[toml.ParseError](err); ok {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/nesting"
 	"syncagent/internal/oddspace"
 	"syncagent/internal/secret"
 )
@@ -26,7 +26,11 @@ func (r *reader) yaml(text []byte) {
 // document returns the only document of a file; nil if it has none, or a fault.
 func (r *reader) document(text []byte) (body ast.Node) {
 	r.spaces = oddspace.Find(text)
-	file, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
+	file, err := nesting.ParseYAML(text)
+	if deep, ok := errors.AsType[*nesting.Error](err); ok {
+		r.faultAt(nil, Fault{Line: deep.Line, Column: 1, Message: nesting.Reason})
+		return nil
+	}
 	if y, ok := errors.AsType[yaml.Error](err); ok {
 		if key := policyKeyAbove(y.GetToken()); key != nil { // a line that begins with @GROUP is not YAML
 			r.faultAt(key, Fault{Message: fmt.Sprintf("unknown field %q: %s", key.Value, wherePolicyGoes)})
@@ -191,6 +195,9 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 	}
 }
 
+// maxEntries bounds a list of mirrors or the like. An empty entry has three bytes, but takes kilobytes with its defaults and faults.
+const maxEntries = 50_000
+
 func (r *reader) sequence(n ast.Node, s setting) {
 	in, ok := n.(*ast.SequenceNode)
 	if text, single := scalar(n); single && s.value.Type() == words {
@@ -200,6 +207,10 @@ func (r *reader) sequence(n ast.Node, s setting) {
 	}
 	if !ok {
 		r.fault(n, s.key, "want a list here, not %s", kindOf(n))
+		return
+	}
+	if s.value.Type().Elem().Kind() == reflect.Struct && len(in.Values) > maxEntries {
+		r.fault(n, s.key, "the list has more than %d entries", maxEntries)
 		return
 	}
 	list := reflect.MakeSlice(s.value.Type(), len(in.Values), len(in.Values))

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
+
+	"syncagent/internal/nesting"
 )
 
 // Outline is what identifies a published service.
@@ -28,7 +29,7 @@ func parseOutlines(group string, value []byte) (all []Outline, err error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := parser.ParseBytes(signed.Text, 0, parser.AllowDuplicateMapKey())
+	file, err := nesting.ParseYAML(signed.Text)
 	if err != nil {
 		return nil, errors.New("it is not valid YAML") // the parser's message quotes the file, whose commands may hold secrets
 	}

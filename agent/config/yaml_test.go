@@ -1,0 +1,20 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"syncagent/internal/nesting"
+)
+
+func TestTextsThatWouldExhaustMemoryAreRefused(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		strings.Repeat("[", 10_000):                                        nesting.Reason,
+		`"@web": {mirrors: [` + strings.Repeat("{},", maxEntries) + "{}]}": "entries",
+	} {
+		if _, faults := ParseServices([]byte(text)); len(faults) != 1 || !strings.Contains(faults[0].Message, want) {
+			t.Errorf("%.20q: %d faults, want one with %q", text, len(faults), want)
+		}
+	}
+}
