@@ -71,10 +71,19 @@ func unmarshal[T any](s string) (v T, err error) {
 	if err := parseable(s, maxItems, ",", "[", "{"); err != nil {
 		return v, err
 	}
-	invalid := errors.New("it is not valid JSON of this kind")
+	invalid := &syntaxError{text: s, format: "JSON of this kind"}
 	d := json.NewDecoder(strings.NewReader(s))
 	d.UseNumber()
-	if d.Decode(&v) != nil || strings.Trim(s[d.InputOffset():], " \t\r\n") != "" {
+	if err := d.Decode(&v); err != nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			invalid.line = lineAt(s, int(syntax.Offset)-1) // the offset is after the wrong byte
+		} else if errors.Is(err, io.ErrUnexpectedEOF) {
+			invalid.line = lineAt(s, len(s)-1)
+		}
+		return v, invalid
+	}
+	if rest := strings.TrimLeft(s[d.InputOffset():], " \t\r\n"); rest != "" {
+		invalid.line = lineAt(s, len(s)-len(rest))
 		return v, invalid
 	}
 	parsed, err := withNumbers(v)
@@ -95,7 +104,9 @@ func parseYAML(s string) (any, error) {
 	}
 	var v any
 	if err := yaml.Unmarshal([]byte(s), &v); err != nil {
-		return nil, errors.New("it is not valid YAML")
+		invalid := &syntaxError{text: s, format: "YAML"}
+		_, _ = fmt.Sscanf(err.Error(), "yaml: line %d:", &invalid.line) // not every error names one
+		return nil, invalid
 	}
 	if err := measure(reflect.ValueOf(&v), maxRead); err != nil { // aliases make much of little
 		return nil, err

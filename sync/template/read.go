@@ -116,6 +116,7 @@ func (r *run) take(v Value) error {
 	if v.Mode != 0 {
 		r.mode &= v.Mode
 	}
+	r.texts = append(r.texts, readText{v.Path, v.Text})
 	return r.reads(len(v.Text))
 }
 

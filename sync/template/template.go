@@ -131,6 +131,7 @@ type run struct {
 	mode    uint16
 	scratch scratch
 	counted map[*parse.Tree]bool // those that have the calls of count
+	texts   []readText           // see whichValue
 	missing []string
 	readErr error // of the reader
 	foreign error // why the template may not read the host; nil: it may
@@ -181,7 +182,7 @@ func (r *run) execute() ([]byte, error) {
 	case len(r.missing) > 0: // what it did without them means nothing
 		return nil, &MissingError{r.missing}
 	case err != nil:
-		return nil, runError(r.t.Name, err)
+		return nil, fmt.Errorf("%w%s", runError(r.t.Name, err), r.whichValue(err))
 	}
 	return out.text.Bytes(), nil
 }

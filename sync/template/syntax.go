@@ -1,0 +1,45 @@
+package template
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// syntaxError is the error of a function that parses a text. Its message quotes nothing of the text, which may be a secret.
+type syntaxError struct {
+	text   string
+	format string
+	line   int // 0: unknown
+}
+
+func (e *syntaxError) Error() string {
+	if e.line == 0 {
+		return "it is not valid " + e.format
+	}
+	return fmt.Sprintf("it is not valid %s, near its line %d", e.format, e.line)
+}
+
+// lineAt returns the number of the line that has a byte of a text.
+func lineAt(text string, offset int) int {
+	return 1 + strings.Count(text[:max(0, min(offset, len(text)))], "\n")
+}
+
+// readText is the content of a path that a rendering has read.
+type readText struct{ path, text string }
+
+// whichValue returns the end of a message that names the value behind a syntaxError. It is empty for other errors, and for a text that
+// the template has put together.
+func (r *run) whichValue(err error) string {
+	syntax, ok := errors.AsType[*syntaxError](err)
+	if !ok || syntax.text == "" {
+		return ""
+	}
+	for _, v := range slices.Backward(r.texts) {
+		if v.text == syntax.text {
+			return "; the value is " + v.path
+		}
+	}
+	return ""
+}
