@@ -2,6 +2,7 @@ package convert
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -14,22 +15,49 @@ import (
 	"syncagent/internal/lazyregexp"
 )
 
-// kubeObject is an object of Kubernetes that holds values, or a list of them. YAML reads a number without quotes as it is written.
+// kubeDocument is an object of Kubernetes, or a list of them.
+type kubeDocument struct {
+	kubeObject `yaml:",inline"`
+
+	Items []kubeItem        `json:"items" yaml:"items"`
+	Rest  map[string]unread `json:"-" yaml:",inline"` // the reader for YAML refuses other fields, or lets one that is there twice pass
+}
+
+// kubeObject is an object that holds values. YAML reads a number without quotes as it is written.
 type kubeObject struct {
 	Kind       string            `json:"kind" yaml:"kind"`
 	Metadata   kubeMeta          `json:"metadata" yaml:"metadata"`
 	Data       map[string]string `json:"data" yaml:"data"`
 	StringData map[string]string `json:"stringData" yaml:"stringData"` // of a Secret that was not applied yet
 	BinaryData map[string]string `json:"binaryData" yaml:"binaryData"` // of a ConfigMap
-	Items      []kubeObject      `json:"items" yaml:"items"`
-
-	Rest map[string]any `json:"-" yaml:",inline"` // the reader for YAML refuses other fields, or lets one that is there twice pass
 }
 
 type kubeMeta struct {
-	Name      string         `json:"name" yaml:"name"`
-	Namespace string         `json:"namespace" yaml:"namespace"`
-	Rest      map[string]any `json:"-" yaml:",inline"`
+	Name      string            `json:"name" yaml:"name"`
+	Namespace string            `json:"namespace" yaml:"namespace"`
+	Rest      map[string]unread `json:"-" yaml:",inline"`
+}
+
+// unread is a field whose content is of no use, and so gets no memory.
+type unread struct{}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (*unread) UnmarshalYAML(func(any) error) error { return checkMemory() }
+
+// kubeItem is an object in a list. Even an empty one takes memory, and the decoders make all of them in one call.
+type kubeItem struct{ object *kubeObject } // nil for null
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (i *kubeItem) UnmarshalYAML(decode func(any) error) error {
+	var all kubeDocument // for its Rest
+	err := decode(&all)
+	i.object = new(all.kubeObject)
+	return cmp.Or(err, checkMemory())
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (i *kubeItem) UnmarshalJSON(text []byte) error {
+	return cmp.Or(json.Unmarshal(text, &i.object), checkMemory())
 }
 
 var (
@@ -62,8 +90,8 @@ func readKubernetes(p *pairs) error {
 	for _, o := range objects {
 		namespaces[o.Metadata.Namespace] = true
 	}
-	for i := range objects {
-		o, below := &objects[i], ""
+	for _, o := range objects {
+		below := ""
 		if list || len(objects) > 1 {
 			below = o.Metadata.Name + "/"
 		}
@@ -78,12 +106,13 @@ func readKubernetes(p *pairs) error {
 }
 
 // kubeObjects returns the objects of all documents in a text, and whether there is a list among them.
-func kubeObjects(text []byte) (objects []kubeObject, list bool, err error) {
+func kubeObjects(text []byte) (objects []*kubeObject, list bool, err error) {
 	isJSON := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
-	fromJSON, fromYAML := json.NewDecoder(bytes.NewReader(text)), yaml.NewDecoder(bytes.NewReader(text))
+	in := &watched{text: bytes.NewReader(text)}
+	fromJSON, fromYAML := json.NewDecoder(in), yaml.NewDecoder(in)
 	fromYAML.SetStrict(true)
 	for {
-		var o kubeObject
+		var o kubeDocument
 		if isJSON {
 			err = fromJSON.Decode(&o)
 		} else {
@@ -92,20 +121,29 @@ func kubeObjects(text []byte) (objects []kubeObject, list bool, err error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			return objects, list, nil
+		case in.err != nil, err == errMemory: //nolint:errorlint // errors.Is matches every error of an input
+			return nil, false, errMemory
 		case err != nil && isJSON:
 			return nil, false, badJSON(fromJSON, err)
 		case err != nil:
 			return nil, false, badYAML(err, text)
 		case o.Items != nil:
 			list = true
-			for _, item := range o.Items {
+			for _, listed := range o.Items {
+				item := listed.object
+				if item == nil {
+					item = &kubeObject{}
+				}
 				if item.Kind == "" { // the API names it only in the kind of the list
 					item.Kind = strings.TrimSuffix(o.Kind, "List")
 				}
 				objects = append(objects, item)
+				if err := checkMemory(); err != nil {
+					return nil, false, err
+				}
 			}
 		case o.Kind != "":
-			objects = append(objects, o)
+			objects = append(objects, &o.kubeObject)
 		}
 	}
 }
@@ -133,6 +171,9 @@ func (p *pairs) object(o *kubeObject, below string) error {
 		values[key] = string(value)
 		if err != nil {
 			values[key] = text
+		}
+		if err := checkMemory(); err != nil { // all keys may be aliases of one text
+			return err
 		}
 	}
 	maps.Copy(values, plain) // as the API does, stringData counts before data

@@ -12,19 +12,14 @@ import (
 	"strings"
 )
 
-const (
-	// maxPairs bounds the names and values of an export of another store, which are all held until it ends.
-	maxPairs = 1 << 30
-	// maxPair bounds the text of a single value. Consul takes values up to 512 KiB, etcd up to 1.5 MiB.
-	maxPair = 16 << 20
-)
+// maxPair bounds the text of a single value. Consul takes values up to 512 KiB, etcd up to 1.5 MiB.
+const maxPair = 16 << 20
 
 // pairs are the names and values of an input that is read as a whole.
 type pairs struct {
 	in       *bufio.Reader
 	list     []pair
-	places   map[string]int // of each name in the list
-	size     int
+	places   map[string]int    // of each name in the list
 	left     int               // bytes until the next value has to end, or a decoder would keep all of a huge one
 	secret   bool              // what comes now is for its owner only
 	warnings map[string]string // by name
@@ -39,11 +34,14 @@ type pair struct {
 // whole returns the reader of a format whose values are passed on when the input has ended.
 func whole(read func(*pairs) error) func(*bufio.Reader, func(*Value) error) error {
 	return func(in *bufio.Reader, fn func(*Value) error) error {
+		defer limitHeap()()
 		p := &pairs{in: in, places: map[string]int{}, left: maxPair}
 		if err := read(p); err != nil {
 			return err
 		}
-		for _, one := range p.list {
+		p.places = nil // the import needs memory, too
+		for at, one := range p.list {
+			p.list[at] = pair{}
 			if err := fn(&Value{Name: one.name, Content: bytes.NewReader(one.value), Secret: one.secret, Warning: p.warnings[one.name]}); err != nil {
 				return err
 			}
@@ -63,9 +61,8 @@ func (p *pairs) add(name, of string, value []byte) error {
 		return errorf("it has two values for %s: of %s and of %s", name, p.list[i].of, of).
 			WithHint("export them one after the other, and import each below a prefix of its own")
 	}
-	p.size += len(name) + len(value)
-	if p.size > maxPairs {
-		return errorf("it has more than %d MiB", maxPairs>>20).WithHint("export and import one prefix after the other")
+	if err := checkMemory(); err != nil {
+		return err
 	}
 	p.places[name] = len(p.list)
 	p.list = append(p.list, pair{name, of, value, p.secret})

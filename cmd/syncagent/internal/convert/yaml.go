@@ -2,6 +2,7 @@ package convert
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -24,7 +25,8 @@ const (
 	maxYAMLDepth = 10_000   // as in the parsers of YAML and JSON
 	minYAMLWork  = 64 << 20 // bytes of names and values; a larger input may have yamlGrowth times its size
 	yamlGrowth   = 32
-	nodeWork     = 16 // what a node costs beside its text
+	nodeWork     = 16          // what a node costs beside its text
+	maxYAMLList  = maxLive / 5 // bytes of one list as JSON, which is copied when it grows
 )
 
 // readYAML reads names and values, as in Helm's values.yaml or Ansible's variables. Names in names become directories. Text and
@@ -58,14 +60,15 @@ func parseYAML(text []byte) (documents []*yaml.Node, err error) {
 	if json.Valid(text) && utf8.Valid(text) {
 		return parseJSON(text)
 	}
-	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+	in := &watched{text: bytes.NewReader(text)}
+	for d := yaml.NewDecoder(in); ; {
 		var n yaml.Node
 		err := d.Decode(&n)
 		if errors.Is(err, io.EOF) {
 			return documents, nil
 		}
 		if err != nil {
-			return nil, badYAML(err, text)
+			return nil, cmp.Or(in.err, badYAML(err, text))
 		}
 		documents = append(documents, n.Content...)
 	}
@@ -82,6 +85,9 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		token, err := d.Token()
 		if err != nil {
 			return nil, badJSON(d, err)
+		}
+		if err := checkMemory(); err != nil {
+			return nil, err
 		}
 		line += bytes.Count(text[counted:d.InputOffset()], []byte("\n"))
 		counted = d.InputOffset()
@@ -143,7 +149,7 @@ func (r *yamlReader) visit(name string, n *yaml.Node, depth int) (*yaml.Node, er
 		return nil, errorf("line %d: %s has a tag (!NAME) that only another program knows", line, what).
 			WithHint("write the value itself there; put a text that begins with ! into quotation marks")
 	}
-	return n, nil
+	return n, checkMemory()
 }
 
 // collect adds the value of a node, or the values below it.
@@ -238,6 +244,9 @@ func (r *yamlReader) appendJSON(b []byte, name string, n *yaml.Node, depth int) 
 	n, err := r.visit(name, n, depth)
 	if err != nil {
 		return nil, err
+	}
+	if len(b) > maxYAMLList {
+		return nil, errMemory
 	}
 	if n.Kind == yaml.ScalarNode {
 		return appendScalar(b, n)
