@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"bufio"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/safepath"
+	"syncagent/internal/statename"
 )
 
 // keptDeletes is how many of the newest deletes a mirror remembers at least. It never has more than twice as many.
@@ -33,9 +33,8 @@ type deleteLog struct {
 }
 
 func newDeleteLog(stateDir, target string) deleteLog {
-	sum := sha256.Sum256([]byte(target))
 	return deleteLog{
-		file: filepath.Join(stateDir, fmt.Sprintf("%s-%x.deletes", filepath.Base(target), sum[:6])), keep: keptDeletes,
+		file: statename.Path(stateDir, target, ".deletes"), keep: keptDeletes,
 		last: map[string]record.Version{}, unsaved: map[string]record.Version{},
 	}
 }

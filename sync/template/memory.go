@@ -3,7 +3,6 @@ package template
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/safepath"
+	"syncagent/internal/statename"
 	"syncagent/sync/mirror"
 )
 
@@ -224,8 +224,7 @@ func (r *rendering) isHeld() bool {
 
 // MemoryFile returns the name for Options.Memory in a directory that the files of several templates share.
 func MemoryFile(dir, destination string) string {
-	sum := sha256.Sum256([]byte(destination))
-	return filepath.Join(dir, fmt.Sprintf("%s-%x.used", filepath.Base(destination), sum[:6]))
+	return statename.Path(dir, destination, ".used")
 }
 
 // save makes the file, if there is one, have the versions. Changes are those since the last call.

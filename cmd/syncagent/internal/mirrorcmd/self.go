@@ -2,11 +2,8 @@ package mirrorcmd
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"syncagent/agent/api"
@@ -20,6 +17,7 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/statename"
 )
 
 // nameAgain is how often a mirror or template with {self} asks for the name of its host.
@@ -49,8 +47,7 @@ func newHostName(ctx context.Context, c *client.Client, f *fileFlags) *hostName 
 
 // recallFor lets the service with this target start under its last name while the agent is away, if it has values that may expire meanwhile.
 func (n *hostName) recallFor(target string) *hostName {
-	sum := sha256.Sum256([]byte(target))
-	file, ask := filepath.Join(n.StateDir, fmt.Sprintf("%s-%x.self", filepath.Base(target), sum[:6])), n.Name
+	file, ask := statename.Path(n.StateDir, target, ".self"), n.Name
 	n.Name = func() (string, error) {
 		name, err := ask()
 		last, _ := os.ReadFile(file) // then there is no last name

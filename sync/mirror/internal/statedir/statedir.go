@@ -18,16 +18,14 @@
 package statedir
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"syncagent/internal/statename"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
@@ -38,28 +36,15 @@ const (
 	// AtOnce is an age that every entry has, even one with a time in the future.
 	AtOnce = time.Duration(math.MinInt64)
 
-	// maxName is how many bytes of a destination's name leave room for the hash and the longest ending, that of a generation.
-	maxName = 210
-
 	journalEnd     = ".journal"
 	replacedMiddle = ".replaced-"
 	losersMiddle   = ".lost" + replacedMiddle // so they expire like replaced files, also under an earlier release
 	replacedStamp  = "20060102T150405Z"
 )
 
-// JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean. A long
-// name is cut, unless an earlier release has left a journal with all of it.
+// JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean.
 func JournalPath(stateDir, mirrored string) string {
-	name, sum := filepath.Base(mirrored), sha256.Sum256([]byte(mirrored))
-	end := "-" + hex.EncodeToString(sum[:6]) + journalEnd
-	whole := filepath.Join(stateDir, name+end)
-	if len(name) <= maxName {
-		return whole
-	}
-	if _, err := os.Lstat(whole); err == nil {
-		return whole
-	}
-	return filepath.Join(stateDir, strings.ToValidUTF8(name[:maxName], "")+end)
+	return statename.Path(stateDir, mirrored, journalEnd)
 }
 
 // FileOf returns the name of the one file that a journal of a directory is for; empty: it is for the whole directory. A name
