@@ -42,6 +42,7 @@ type Mirror struct {
 	guarded     bool      // a change can wait or be refused
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
+	once        bool      // it has Setup.WarnOnce
 	source      *Source   // nil: its values come from something else
 	disk        stall.Probe[fileState]
 
@@ -85,6 +86,8 @@ type Setup struct {
 	SignOff bool
 	// Poll is Options.Poll.
 	Poll time.Duration
+	// WarnOnce is that of mirror.Options. Set it only for a mirror that runs once, and whose source is the agent of this host.
+	WarnOnce func(warning string)
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
@@ -159,6 +162,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	}
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
+	o.WarnOnce, one.once = s.WarnOnce, s.WarnOnce != nil
 	o.Conflicts = one.askConflicts
 	if s.Poll > 0 {
 		o.Recheck, o.NoWatch = s.Poll, true

@@ -2,7 +2,9 @@ package mirrors
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -43,7 +45,7 @@ func prepareBy(c *client.Client) preparer {
 // await implements mirror.Options.Await. An edit from before may be older than what others wrote, and a template must not be rendered
 // from half a store. Nor must the first fill of a directory with waves, which waits for no other host, be a part of the store.
 func (one *Mirror) await(ctx context.Context) error {
-	if one.source != nil {
+	if one.source != nil && !one.once { // a single run reports what is missing instead
 		one.source.awaitFirstSync(ctx, one.log)
 	}
 	if steps, _ := one.Waves(); one.mode != string(mirror.ModeBoth) && one.template == nil && len(steps) == 0 {
@@ -59,7 +61,12 @@ func (one *Mirror) running(ctx context.Context) (differs map[string]record.Versi
 	if one.template != nil {
 		prefixes = one.template.UsedPaths()
 	}
-	answer, err := one.ask(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Fill: prefixes}, Waves: settings.Steps, Tests: settings.Tests})
+	r := &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Fill: prefixes}, Waves: settings.Steps, Tests: settings.Tests}
+	r.Include, r.Exclude = one.Patterns()
+	answer, err := one.ask(ctx, r)
+	if err != nil && one.once { // it may have files, and takes no confirmation
+		return nil, false, errors.New(strings.TrimSuffix(kv.ErrorOf(err).Message, staysEmpty))
+	}
 	if err != nil {
 		return nil, false, err
 	}
@@ -73,11 +80,15 @@ func (one *Mirror) running(ctx context.Context) (differs map[string]record.Versi
 
 // ask repeats a message until the agent has caught up. Without an agent the answer is empty.
 func (one *Mirror) ask(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
-	if one.prepare == nil {
+	prepare := one.prepare
+	if one.once && one.source != nil {
+		prepare = prepareBy(one.source.Client)
+	}
+	if prepare == nil {
 		return &apiv1.ReportMirrorResponse{}, nil
 	}
 	for {
-		answer, err := one.prepare(ctx, r)
+		answer, err := prepare(ctx, r)
 		if err != nil || !answer.GetCatchingUp() {
 			return answer, err
 		}
@@ -126,7 +137,8 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	if gate == nil || len(r.GetPrepare().GetFill()) == 0 {
 		return answer, nil
 	}
-	differs, known, err := gate.running(ctx, r.GetPrepare().GetFill())
+	neighbours := slices.DeleteFunc(s.alike(r.GetWaves(), nil), func(other state) bool { return !other.hasAllOf(r) })
+	differs, known, err := gate.running(ctx, r.GetPrepare().GetFill(), neighbours)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +152,19 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	}
 	answer.BehindKnown = known
 	return answer, ctx.Err() // hosts that were cut short have not said that they run nothing else
+}
+
+// hasAllOf reports whether the mirror has all values that another one wants to fill its directory with.
+func (s *state) hasAllOf(r *apiv1.ReportMirrorRequest) bool {
+	has := []string{s.status.GetPrefix()}
+	switch {
+	case s.status.GetMode() == api.ModeTemplate:
+		has = s.uses
+	case len(s.include)+len(s.exclude) == 0:
+	case !slices.Equal(r.GetPrepare().GetFill(), has), !slices.Equal(s.include, r.GetInclude()), !slices.Equal(s.exclude, r.GetExclude()):
+		return false
+	}
+	return !slices.ContainsFunc(r.GetPrepare().GetFill(), func(prefix string) bool { return !record.AnyCovers(has, prefix) })
 }
 
 // lastGood is where the last good state of a mirror differs from the store, with the version that ran well in Had.

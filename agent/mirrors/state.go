@@ -42,6 +42,8 @@ type state struct {
 	gone  time.Time   // since when its service does not run; zero: it runs
 	files []fileState // for each path that the caller has asked about
 
+	include, exclude []string // its patterns
+
 	// And these for its keeper.
 	guarded bool     // see Mirror.guarded; false: not known
 	uses    []string // the paths and prefixes that its template reads, or the value of a single file
@@ -190,6 +192,10 @@ func (s *Set) alike(steps []string, of []progress.PathVersion) []state {
 		now.files = files
 		if len(of) == 0 {
 			now.changes = one.changes(one.Waiting(), nil)
+			now.include, now.exclude = one.Patterns()
+		}
+		if len(of) == 0 && one.template != nil {
+			now.uses = one.template.UsedPaths()
 		}
 		all = append(all, now)
 	}

@@ -26,22 +26,38 @@ const (
 	maxFillBytes  = 200 << 10 // of an answer, which must fit into a frame
 )
 
+// staysEmpty ends the error of running.
+const staysEmpty = "; the directory stays empty until that is repaired or confirmed"
+
 // running returns where the files of other hosts with these waves differ from the store below some prefixes: the version that they
 // run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it, or if none answered and a
 // change is known to be stopped. It blocks while it asks.
-func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[string]record.Version, known bool, err error) {
+//
+// Neighbours are mirrors of this host, such as those of other pods. They answer if no other host does.
+func (g *waveGate) running(ctx context.Context, prefixes []string, neighbours []state) (differs map[string]record.Version, known bool, err error) {
 	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
-	own, err := g.memory.withStop(g.Store, messageOf(wave.Answer{Kind: wave.NotParticipating}), g.fillQuestion(prefixes), func(string) bool { return true })
+	question, mayRead := g.fillQuestion(prefixes), func(string) bool { return true }
+	own, err := g.memory.withStop(g.Store, messageOf(wave.Answer{Kind: wave.NotParticipating}), question, mayRead)
 	if err != nil {
 		return nil, false, err
 	}
 	doubt := g.stopIn(own, hosts)
 	var answers, ofFailing [][]mirror.Planned
 	var unsaid bool
+	note := func(kind apiv1.WaveAnswer_Kind, behind []mirror.Planned) {
+		switch kind {
+		case apiv1.WaveAnswer_KIND_WELL:
+			answers = append(answers, behind)
+		case apiv1.WaveAnswer_KIND_REFUSED:
+			ofFailing = append(ofFailing, behind)
+		case apiv1.WaveAnswer_KIND_WAITS:
+			unsaid = true
+		}
+	}
 	var mu sync.Mutex
 	began := time.Now()
 	for _, some := range g.fillRounds(ctx, hosts) {
@@ -51,14 +67,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 				behind, report := g.askRunning(ctx, host.Peer, prefixes)
 				mu.Lock()
 				defer mu.Unlock()
-				switch report.GetWave().GetKind() {
-				case apiv1.WaveAnswer_KIND_WELL:
-					answers = append(answers, behind)
-				case apiv1.WaveAnswer_KIND_REFUSED:
-					ofFailing = append(ofFailing, behind)
-				case apiv1.WaveAnswer_KIND_WAITS:
-					unsaid = true
-				}
+				note(report.GetWave().GetKind(), behind)
 				doubt = cmp.Or(doubt, g.stopIn(report.GetWave(), hosts))
 				if holdsBack(report, prefixes, g.Tests) {
 					doubt = "hosts of an earlier release hold back a change, and cannot say which files they run"
@@ -70,6 +79,11 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		if len(answers) >= fillWitnesses || len(answers) > 0 && slow {
 			break
 		}
+	}
+	if len(answers) == 0 {
+		here := answerFill(neighbours, question, mayRead)
+		behind, _ := waitingOf(here.GetBehind()) // this agent has written the versions
+		note(here.GetKind(), behind)
 	}
 	if len(answers) == 0 { // these may have failed for months, for reasons of their own
 		answers = ofFailing
@@ -83,7 +97,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	case doubt == "":
 		return nil, false, nil
 	}
-	return nil, false, api.Errorf(api.CodeBusy, "%s; the directory stays empty until that is repaired or confirmed", doubt)
+	return nil, false, api.Errorf(api.CodeBusy, "%s%s", doubt, staysEmpty)
 }
 
 // fillRounds divides hosts, the last step first, into those that are asked together. A new host of a large network has few connections
@@ -126,12 +140,16 @@ func (n *waveNetwork) sortNearestFirst(ctx context.Context, hosts []p2p.PeerStat
 
 // stopIn says which member has stopped a change by an answer to a fill; empty: none.
 func (g *waveGate) stopIn(answer *apiv1.WaveAnswer, members []p2p.PeerStatus) string {
+	const stopped = " stopped a change, and no host with these waves says which files it runs"
 	o := answerFrom(answer, nil).Obstacle
+	if o.Refused && o.Host == g.place(g.Store.Self()) {
+		return "this host" + stopped
+	}
 	i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return o.Refused && g.place(p.Peer) == o.Host })
 	if i < 0 {
 		return ""
 	}
-	return nameOfHost(members[i]) + " stopped a change, and no host with these waves says which files it runs"
+	return nameOfHost(members[i]) + stopped
 }
 
 func (g *waveGate) fillQuestion(prefixes []string) *apiv1.WaveQuestion {

@@ -25,10 +25,14 @@ const (
 
 // once brings the directory to the state of the source and leaves.
 func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
-	if j.Summary().Refuses() { // to call Once is to ask for another try
+	// To call Once is to ask for another try. But with waves it may leave the refused change out, which must then stay refused.
+	if j.Summary().Refuses() && !m.o.onceFollowsOthers() {
 		if err := j.ForgetRefusals(journal.Record{}); err != nil {
 			return err
 		}
+	}
+	if err := m.o.awaitOthers(ctx); err != nil {
+		return err
 	}
 	m.outage = m.newOutage(j)
 	defer m.outage.leases.Close()
@@ -42,6 +46,9 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		return s.result()
 	}
 	for passes := 1; ; passes++ {
+		if err := s.followOthers(ctx); err != nil {
+			return err
+		}
 		if err := s.pass(ctx); err != nil {
 			return err
 		}
@@ -68,7 +75,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	for _, p := range s.settler.waiting() {
 		s.todo.setFailing(p, "it changes all the time")
 	}
-	err = s.result()
+	err = errors.Join(s.tellChoice(), s.result())
 	if output := s.commands.output(s.todo.found().failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}

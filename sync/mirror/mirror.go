@@ -152,6 +152,9 @@ var (
 	ErrRetained   = errors.New("files stay until somebody confirms their removal or removes them") // nobody deleted them in the source
 	ErrIncomplete = errors.New("some paths could not be mirrored")                                 // all others are in place
 	ErrBusy       = fsys.ErrBusy                                                                   // another process mirrors into the directory, or uses the same journal
+
+	// ErrNoGoodFiles is of Once with waves: the source may show a stopped change, and the directory stays empty.
+	ErrNoGoodFiles = errors.New("it has no files yet, and cannot get the last good ones")
 )
 
 // HaltError says why a mirror does nothing until an operator acts: its root is not the directory that it mirrored into before.
@@ -352,7 +355,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 }
 
 // Once makes the directory equal to the prefix, runs the triggers that have to see it once each, and returns nil if all
-// that succeeded. Errors: ErrHalted, ErrHeld, ErrRetained, ErrIncomplete, ErrBusy, those of the source, of the disk, of triggers.
+// that succeeded. Errors: ErrHalted, ErrHeld, ErrRetained, ErrIncomplete, ErrBusy, ErrNoGoodFiles, those of the source, of the disk, of triggers.
 func (m *Mirror) Once(ctx context.Context) (err error) {
 	j, err := journal.Open(m.disk, m.journalPath, m.o.Log)
 	if err != nil {

@@ -81,6 +81,9 @@ type Options struct {
 	// that version; a zero one is no file. Known is false if no such host answers. An error keeps a new directory empty, and is
 	// shown as the reason. It may block, and may be nil.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
+	// WarnOnce, with Waves and Running, has Once and Preview take what other hosts run, but nothing older than the last good files. It
+	// is told what they leave out, or that no host vouches for the source. If it is nil, they take the state of the source.
+	WarnOnce func(warning string)
 	// Conflicts is how a mirror in ModeBoth talks with its agent about conflicts. If it is nil, or fails with errors.ErrUnsupported,
 	// none are reported, and only local edits get a copy.
 	Conflicts func(context.Context, conflict.Request) ([]conflict.Conflict, error)

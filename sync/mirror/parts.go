@@ -52,7 +52,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	if use != forPreview {
 		at.outage = m.outage
 	}
-	at.guarded = at.waves() || o.canRefuse()
+	at.guarded = at.waves() || o.onceFollowsOthers() || o.canRefuse()
 	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}
 	openFor := maxOpen
 	if use != forPreview {

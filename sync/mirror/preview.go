@@ -97,9 +97,18 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool,
 	if err := errors.Join(s.compareMounts(nil), s.scan()); err != nil {
 		return nil, nil, err
 	}
+	if err := s.followOthers(ctx); err != nil {
+		return nil, nil, err
+	}
 	p, err := s.plan(ctx, nil)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := s.tellChoice(); err != nil {
+		return nil, nil, err
+	}
+	if s.stepper.Standing().Choice.Keeps {
+		p.SetChanges(nil)
 	}
 	steps, err = s.steps(ctx, p)
 	if err == nil && m.o.Mode == ModePull {

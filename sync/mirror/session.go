@@ -361,8 +361,12 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		}
 		p.Forget = nil
 	}
-	if !s.o.publishes() || s.stepper.Standing().Pinned { // a pinned session does not know what the source shows
+	pinned := s.stepper.Standing().Pinned // then the session does not know what the source shows
+	if !s.o.publishes() || (pinned && !s.once) {
 		return nil
+	}
+	if pinned { // no later session could publish the other edits
+		s.withholdEdits(p)
 	}
 	return s.publisher.publish(ctx, p)
 }

@@ -90,6 +90,9 @@ The command runs until it is interrupted. With --once, it updates DIR and exits.
   8   if some paths cannot be written as files
   9   if values have not arrived on this host yet
 
+With --waves, --once takes only what running mirrors with the same waves have passed, and warns of
+the rest. It exits with 6 if a change is stopped, none of them answers, and DIR has no files yet.
+
 --dry-run prints what --once would do:
 
   write, remove   update a file
@@ -191,6 +194,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if err := f.onThisHost(newHostName(ctx, client, &f.fileFlags), &prefix, &dir); err != nil {
 		return err
 	}
+	warnOfServerWaves(env, f.settings.Waves)
 	selects := len(f.settings.Include)+len(f.settings.Exclude) > 0
 	m, faults, err := openMirror(ctx, env, client, prefix, dir, &f)
 	if err != nil {
@@ -287,6 +291,9 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 	}
 	set.Prefix, set.Name = prefix, filepath.Join(set.Dir, f.file)
 	s.Pattern, s.File = f.pattern, f.file
+	if f.once || f.dryRun {
+		s.WarnOnce = wavesWarner(env, set.Name)
+	}
 	if set.ConflictCopy {
 		s.Host, err = os.Hostname()
 		if err != nil {
@@ -394,6 +401,9 @@ func mirrorFailure(err error) error {
 	case errors.Is(err, mirror.ErrRetained):
 		return api.Errorf("held", "%w", err).
 			WithHint("nothing was removed; delete the files yourself if you do not need them; `syncagent acl revert SERIAL` restores a lost read right")
+	case errors.Is(err, mirror.ErrNoGoodFiles):
+		return api.Errorf("held", "%w", err).
+			WithHint("repair the change, or start a mirror that has the last good files; without --waves, the command takes the newest values")
 	case errors.Is(err, mirror.ErrHalted):
 		halt, _ := errors.AsType[*mirror.HaltError](err)
 		if halt.Behind != "" {

@@ -253,6 +253,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		private := keepsOthersOut(fs.FileMode(mode)) || (chosen != 0 && keepsOthersOut(chosen))
 		return previewRendering(env, file, text, private, f.preview.Reveal)
 	}
+	warnOfServerWaves(env, t.Waves)
 	err = m.Once(ctx)
 	if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
 		return api.Errorf("partly", "%s: %s", problems[0].Path, strings.TrimSuffix(problems[0].Reason+": "+m.Status().LastOutput, ": "))
@@ -296,6 +297,9 @@ func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f
 		return nil, err
 	}
 	s.Once = !f.follow
+	if s.Once {
+		s.WarnOnce = wavesWarner(env, t.Destination)
+	}
 	m, err := mirrors.NewTemplate(t, t.Destination, store, s)
 	if err != nil {
 		return nil, api.Errorf("usage", "%w", err)

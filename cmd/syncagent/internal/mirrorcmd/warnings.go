@@ -73,3 +73,18 @@ func warnOfOwner(env *cli.Env, settings *config.MirrorConfig, dir string) {
 		env.Hint("--owner and --group choose who gets the files")
 	}
 }
+
+// wavesWarner returns mirrors.Setup.WarnOnce for a directory or file. Only the agent of this host asks the others about waves.
+func wavesWarner(env *cli.Env, target string) func(string) {
+	if env.Server.Address != "" {
+		return nil
+	}
+	return func(warning string) { env.Warn("%s: %s", target, warning) }
+}
+
+// warnOfServerWaves tells a single run that its waves have no effect. A mirror that keeps running logs that.
+func warnOfServerWaves(env *cli.Env, waves []string) {
+	if len(waves) > 0 && env.Server.Address != "" {
+		env.Warn("--waves needs the agent of this host, and --server names another, so the command takes the newest values")
+	}
+}

@@ -168,5 +168,5 @@ func (s *Stepper) endFill() (again bool, err error) {
 	}
 	s.o.Gate.refillRefused = false
 	s.fills, s.now.FillHeld, s.now.Unsure = false, "", false
-	return s.now.Pinned, s.o.Journal.Append(journal.Record{Fill: new(journal.Filled)})
+	return s.now.Pinned && !s.o.Once, s.o.Journal.Append(journal.Record{Fill: new(journal.Filled)})
 }

@@ -113,7 +113,8 @@ func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
 func (s *Stepper) refusalOf(st step) string {
 	r, refused := s.recordedRefusal(st)
-	if !refused || r.Retry && s.retry && !s.refusedNow[r.State] {
+	again := r.Retry || s.o.Once // to call Once is to ask for another try
+	if !refused || (again && s.retry && !s.refusedNow[r.State]) {
 		return ""
 	}
 	return r.Why

@@ -93,6 +93,7 @@ type Standing struct {
 	Pinned     bool      // the desired files are not those of the source, see fill.go
 	FillHeld   string    // why the first fill waits for its turn; empty: it does not
 	Unsure     bool      // with FillHeld: the source may show a stopped change, and only a confirmation lets it through
+	Choice     Choice    // see once.go
 }
 
 // Stepper chooses and takes the steps of one session. A pass is BeginPass, then FindCauses and Advance until no more follows, then
@@ -226,7 +227,7 @@ type attempts struct {
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
 func (s *Stepper) mayStayBehind() bool {
-	return s.o.Waves || s.delay != NoDelay || (s.o.Guarded && s.o.Journal.Summary().Refuses())
+	return s.o.Waves || s.now.Choice.Keeps || s.delay != NoDelay || (s.o.Guarded && s.o.Journal.Summary().Refuses())
 }
 
 // Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.

@@ -70,6 +70,7 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	switch before := s.o.Gate.Pending().Decision; {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
+	case s.now.Choice.Keeps:
 	case all.released.Take:
 		t = all.released
 	case !s.o.Waves, s.fills, s.o.Journal.Summary().Refused.Change == digest:
