@@ -17,16 +17,17 @@ const (
 	creates                   // makes a new container
 	runs                      // makes a new container, and starts it
 	starts                    // starts the application's container
+	kills                     // sends a signal to a container
 )
 
 var (
 	engines = []string{"docker", "docker-compose", "podman", "podman-compose", "podman-remote", "nerdctl", "kubectl", "crictl"}
 	// nouns may stand between an engine and its verb.
 	nouns = []string{"container", "compose", "pod", "kube"}
-	// verbs lacks the subcommands that neither make, start nor enter a container, such as kill or `compose config`. They work as they are.
+	// verbs lacks the subcommands that work as they are, such as stop or `compose config`.
 	verbs = map[string]action{
 		"exec": enters, "cp": visits, "top": visits, "create": creates, "run": runs,
-		"start": starts, "restart": starts, "up": starts, "play": starts,
+		"start": starts, "restart": starts, "up": starts, "play": starts, "kill": kills,
 	}
 )
 
@@ -34,6 +35,7 @@ var (
 type call struct {
 	engine, verb string // such as "docker compose" and "exec": from the lists above, so they hold no secret
 	asRoot       bool   // the container's user is root or the caller
+	namesSignal  bool   // it has the flag by which kill sends another signal than SIGKILL
 	delegated    bool   // systemd or another host does the work, so the caller's confinement does not apply
 }
 
@@ -45,6 +47,8 @@ var (
 	statement = lazyregexp.New(`('[^'\n]*'|"[^"\n]*"|[^;&|\n])+`)
 	// rootUser matches the flag for root or $(id -u) in the joined words of a call, also at the end of short flags such as -tu.
 	rootUser = lazyregexp.New(` (--user |-[dit]*u ?)(0|root|id -u)[: ]`)
+	// signalFlag matches the flag for a signal in the same way, also as in -sHUP.
+	signalFlag = lazyregexp.New(` (--signal |-s)`)
 )
 
 // code returns a script without its comments, and with continued lines joined.
@@ -66,8 +70,11 @@ func callsAmong(words []string) (found []call) {
 	engine := ""
 	for i, word := range words {
 		if engine != "" && verbs[word] != 0 {
-			asRoot := rootUser.MatchString(strings.Join(words[i:], " ") + " ")
-			found = append(found, call{engine: engine, verb: word, asRoot: asRoot, delegated: delegates(words[:i])})
+			rest := strings.Join(words[i:], " ") + " "
+			found = append(found, call{
+				engine: engine, verb: word,
+				asRoot: rootUser.MatchString(rest), namesSignal: signalFlag.MatchString(rest), delegated: delegates(words[:i]),
+			})
 			engine = ""
 		}
 		isOption := engine != "" && (strings.HasPrefix(word, "-") || strings.HasPrefix(words[i-1], "-"))

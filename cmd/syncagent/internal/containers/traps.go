@@ -71,6 +71,11 @@ var traps = []struct {
 		"cannot start a container under the confinement of syncagent's units, so the container would stay down",
 		"in a mirror or template service, reload with `podman kill -s HUP CONTAINER`, or give the container a unit and use `systemctl restart UNIT`",
 	},
+	{
+		func(u use) bool { return strings.HasPrefix(u.engine, "docker") && u.does(kills) && u.namesSignal },
+		"counts as a manual stop with any signal, so the container may stay down after a crash or a restart of Docker",
+		"send the signal from inside the container: docker exec CONTAINER sh -c 'kill -HUP 1'",
+	},
 }
 
 // warnings returns each trap of the command once.

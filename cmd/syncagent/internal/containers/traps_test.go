@@ -18,6 +18,7 @@ const (
 	root       = "run the container as root"
 	systemdRun = "systemd-run -q"
 	signal     = "podman kill -s HUP"
+	inside     = "from inside the container"
 )
 
 func expect(t *testing.T, got []Warning, hints ...string) {
@@ -89,6 +90,11 @@ func TestReloadsAndProbes(t *testing.T) {
 	for line, want := range map[string][]string{
 		"docker restart web":                               nil,
 		"docker exec web nginx -s reload":                  nil,
+		"docker kill -s HUP hunter2":                       {inside},
+		"sudo docker container kill --signal=HUP web":      {inside},
+		"docker compose -f a.yaml kill -sHUP web":          {inside},
+		"docker kill web; docker start web":                nil,
+		"docker exec web kill -s HUP 1":                    nil,
 		"podman kill -s HUP web":                           nil,
 		"systemctl restart podman":                         nil,
 		"podman --remote restart web":                      nil,
