@@ -121,11 +121,12 @@ func (h *host) compareChecks() {
 	)
 	h.must("syncagent services remove web")
 	for check, refuses := range map[string]bool{
-		"'docker exec web nginx -t'":                            false,
-		"'docker run --rm -v /srv/web" + test:                   false,
-		"'docker run --rm -v $SYNCAGENT_STAGED" + test:          false,
-		"'docker run --rm --user 0 -v $SYNCAGENT_STAGED" + test: true,
-		"'docker exec web nginx -t' --check-in-place":           true,
+		"'docker exec web nginx -t'":                                false,
+		"'docker run --rm -v /srv/web" + test:                       false,
+		"'docker run --rm -v $SYNCAGENT_STAGED" + test:              false,
+		"'docker run --rm --user 0 -v $SYNCAGENT_STAGED" + test:     true,
+		"'docker run --rm -v /srv/web" + test + " --check-in-place": true,
+		"'docker exec web nginx -t' --check-in-place":               true,
 	} {
 		h.must("syncagent put /config/web/site.conf 'server { listen 8080; }'; " + mirror + "; syncagent put /config/web/site.conf 'typo;'")
 		out, err := h.run(mirror + " --check " + check)
@@ -164,6 +165,7 @@ func TestContainersKubernetes(t *testing.T) {
 	r.push("syncagent", "registry.example.com/syncagent:1 $(kubectl kustomize configs/k8s | grep -om1 'syncagent:[0-9].*')")
 	r.publishSecret() // first, since it needs no agent in the cluster
 	r.runPods()
+	r.runPodsInWaves()
 }
 
 // awaitsCertificate leaves an nginx that cannot start without its certificate.
@@ -202,11 +204,20 @@ for name in old new; do openssl req -x509 -newkey ed25519 -nodes -subj /CN=local
 stat -c '%U %a' /etc/ssl/www/tls.key | grep -x 'root 600'`)
 }
 
+// sites prints the addresses of the pods.
+const sites = `kubectl -n web get pods -o jsonpath='{range .items[*]}{.status.podIP}:8080 {end}'`
+
+// rollOut runs a command that replaces or adds pods, waits until only so many ready ones are left, and returns their addresses.
+func (h *host) rollOut(command string, pods int) string {
+	h.t.Helper()
+	h.must(command + `
+kubectl -n web rollout status deployment/web --timeout 5m || { kubectl -n web logs -l app=web -c mirror --prefix; false; }`)
+	h.soon(fmt.Sprintf("%s | wc -w | grep -x %d", sites, pods))
+	return h.must(sites)
+}
+
 func (r *reader) runPods() {
-	const (
-		image = "registry.example.com/web:1"
-		sites = `kubectl -n web get pods -o jsonpath='{range .items[*]}{.status.podIP}:8080 {end}'`
-	)
+	const image = "registry.example.com/web:1"
 	web := r.host("web1")
 	web.must(`kubectl create namespace syncagent
 syncagent acl invite @hosts --permanent | kubectl -n syncagent create secret generic syncagent-token --from-file=token=/dev/stdin
@@ -229,16 +240,22 @@ kubectl -n syncagent rollout status daemonset/syncagent --timeout 5m`)
 	// A new pod waits for the repair of a bad value.
 	web.refuses(badSite, "the check")
 	web.must("kubectl -n web scale deployment/web --replicas 3")
-	web.soon("kubectl -n web get pods | grep -E 'Init:(Error|CrashLoopBackOff)'")
-	web.must(goodSite("scaled") + "; kubectl -n web rollout status deployment/web --timeout 5m")
-	web.gets("scaled", web.must(sites))
+	web.soon("kubectl -n web logs -c mirror $(kubectl -n web get pods --field-selector status.phase=Pending -o name) | grep 'check refused'")
+	web.gets("scaled", web.rollOut(goodSite("scaled"), 3))
 
 	// Pods that terminate sign off.
 	web.must("kubectl -n web scale deployment/web --replicas 1")
 	web.soon(sites + " | wc -w | grep -x 1")
 	web.must(goodSite("fewer"))
 
-	// A pod on a node without power cannot.
+	// A pod keeps its files through a reboot, although a bad value is stored.
+	web.refuses(badSite, "the check")
+	cluster(r.t, "stop", "node1")
+	cluster(r.t, "start", "node1")
+	web.soon("curl -fsS -m 3 $(" + sites + ") | grep -x fewer")
+	web.soon(goodSite("rebooted"))
+
+	// A pod on a node without power cannot sign off.
 	cluster(r.t, "stop", "node1")
 	web.must("kubectl -n web delete pods --all --force")
 	cluster(r.t, "start", "node1")
@@ -249,4 +266,54 @@ kubectl -n syncagent rollout status daemonset/syncagent --timeout 5m`)
 	)
 	web.must(goodSite("confirmed"))
 	web.gets("confirmed", web.must(sites))
+}
+
+// runPodsInWaves adds a node and waves. A change that only the probe finds must stay stopped while all pods are replaced.
+func (r *reader) runPodsInWaves() {
+	const (
+		sickSite = "syncagent put /config/web/site.conf 'server { listen 8080; return 503; }'" + triggered
+		spread   = `topologySpreadConstraints: [{maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, ` +
+			`labelSelector: {matchLabels: {app: web}}, matchLabelKeys: [pod-template-hash]}]`
+		// stopped succeeds if one node has refused a change, and the other holds it. The table wraps its lines.
+		stopped = `syncagent hosts | tr -s ' \n' ' ' | grep 'mirror-incomplete' | grep 'stopped it'`
+		// rejections prints the node of each pod that has tried a change and rolled it back.
+		rejections = `kubectl -n web get pods --no-headers -o custom-columns=:metadata.name,:spec.nodeName | while read pod node; do
+	if kubectl -n web logs $pod -c mirror | grep -q 'a change was rolled back'; then echo $node; fi
+done`
+	)
+	web := r.host("web1")
+	defer func() {
+		if r.t.Failed() {
+			said, _ := web.run("syncagent hosts || true; kubectl -n web get pods -o wide; kubectl -n web logs -l app=web -c mirror --prefix --tail 40")
+			r.t.Log(said)
+		}
+	}()
+	cluster(r.t, "up", "2")
+	web.must("kubectl -n syncagent rollout status daemonset/syncagent --timeout 5m")
+	r.recipe("Add waves", example{begins: "--waves", on: "web1", saveAs: "flags"})
+	pods := web.rollOut(`sed -i -e '/--sign-off,$/r flags' -e '/shareProcessNamespace/a\      `+spread+`' web.yaml
+sed -i 's/^--waves/            &/' web.yaml
+kubectl -n web apply -f web.yaml`, 2)
+	web.gets("confirmed", pods)
+	web.must(goodSite("waves"))
+	web.gets("waves", pods)
+
+	web.refuses(sickSite, "the probe failed")
+	web.soon(stopped)
+	web.gets("waves", pods)
+	canary := web.must(rejections)
+	if len(strings.Fields(canary)) != 1 {
+		r.t.Fatalf("the change was tried on %q, want one node", canary)
+	}
+
+	pods = web.rollOut("kubectl -n web rollout restart deployment/web", 2)
+	web.soon(stopped)
+	web.gets("waves", pods)
+	if again := web.must(rejections); again != "" && again != canary {
+		r.t.Errorf("after the restart, the change was tried on %q, and before it on %q", again, canary)
+	}
+	web.must("! syncagent hosts /config/web")
+
+	web.must(goodSite("healthy"))
+	web.gets("healthy", pods)
 }

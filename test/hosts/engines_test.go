@@ -13,7 +13,8 @@ const enginePackages = "docker.io docker-compose podman crun iptables"
 const nginxImage = `mkdir image; cd image
 mkdir -p etc/nginx/conf.d var/log/nginx var/lib/nginx/{body,proxy,fastcgi,uwsgi,scgi}
 mkdir -m 1777 tmp
-cp -L --parents /usr/sbin/nginx /bin/sh $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') .
+programs="/usr/sbin/nginx /bin/sh /bin/pidof /bin/touch /bin/curl"
+cp -L --parents $programs $(ldd $programs | grep -o '[[:space:]]/[^ ]*' | sort -u) .
 printf 'root:x:0:0::/:\nnginx:x:101:101::/nonexistent:\nnobody:x:65534:65534::/:\n' >etc/passwd
 printf 'root:x:0:\nnginx:x:101:\nnogroup:x:65534:\n' >etc/group
 echo 'pid /tmp/nginx.pid; error_log stderr; events {} http { access_log off; include /etc/nginx/conf.d/*.conf; }' >etc/nginx/nginx.conf
