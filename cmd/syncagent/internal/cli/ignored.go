@@ -23,6 +23,9 @@ func (env *Env) noteGiven(cmd *cobra.Command) {
 // Given reports whether the command line has one of the command's own flags.
 func (env *Env) Given(flag string) bool { return slices.Contains(env.givenOwn, flag) }
 
+// GivenGlobal is Given for a global flag.
+func (env *Env) GivenGlobal(flag string) bool { return slices.Contains(env.given, flag) }
+
 // Ignored warns that these flags of the command have no effect, if the command line has them.
 func (env *Env) Ignored(why string, flags ...string) {
 	for _, flag := range flags {

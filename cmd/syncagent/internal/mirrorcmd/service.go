@@ -38,6 +38,9 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 			return err
 		}
 	}
+	if env.GivenGlobal("timeout") {
+		env.Warn("--timeout has no effect on the service: --command-timeout limits its commands")
+	}
 	warnOfStartLimit(env, cmd)
 	text, err := serviceText(&s, cmd)
 	if err != nil {

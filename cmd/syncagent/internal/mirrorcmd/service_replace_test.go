@@ -43,3 +43,14 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceWarnsThatItDropsTheGlobalTimeout(t *testing.T) {
+	fakeSystemd(t)
+	dir := t.TempDir()
+	for flag, warns := range map[string]bool{"--timeout": true, "--command-timeout": false} {
+		installed, says := makeService(t, "web", "/a "+dir+" --on-change true "+flag+" 2m")
+		if !installed || strings.Contains(says, "--command-timeout limits") != warns {
+			t.Errorf("%s: installed %v: %s", flag, installed, says)
+		}
+	}
+}
