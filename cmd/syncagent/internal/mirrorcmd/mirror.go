@@ -85,7 +85,7 @@ An existing file keeps its owner, group and mode, unless its value or a flag set
 
 The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
 
-  6   if more than half of the files (and more than 20) would be removed, or if files
+  6   if all files would be removed, or more than half (and more than 20), or if files
       disappeared from the store without a known deletion
   8   if some paths cannot be written as files
   9   if values have not arrived on this host yet
