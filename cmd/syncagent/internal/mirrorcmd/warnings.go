@@ -56,7 +56,7 @@ func warnOfClosedFiles(ctx context.Context, env *cli.Env, agent *client.Client, 
 		}
 		env.Warn("the group %s cannot read %s: its stored mode %04o takes precedence over --file-mode", settings.Group, e.GetPath(), e.GetMode())
 		env.Hint("put {{ key %q }} into a file TEMPLATE, and run: syncagent render TEMPLATE FILE --service NAME --group %s --file-mode %s",
-			e.GetPath(), shell.Quote(settings.Group), settings.FileMode)
+			e.GetPath(), shell.Quote(settings.Group), shell.Quote(settings.FileMode.String()))
 		return fs.SkipAll
 	})
 }
