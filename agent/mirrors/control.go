@@ -63,9 +63,15 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 		return nil, err
 	}
 	granted := holds(now.GetHolds()).grantedBy(request)
-	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && granted.needYes(request.GetAllHosts())}
+	removesText := one.direction() == api.ModeTemplate && granted.has(apiv1.MirrorHold_KIND_REMOVALS)
+	needsYes := removesText || granted.needYes(request.GetAllHosts())
+	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && needsYes}
 	if r.GetNeedsYes() {
 		return r, nil
+	}
+	if removesText && !request.GetYes() { // the caller cannot ask its user
+		return nil, api.Errorf(api.CodePrecondition, "a confirmation would remove the whole file of the template %s", title).
+			WithHint("syncagent mirror confirm asks about that; in the API, set yes")
 	}
 	var due dueDeletes
 	if mayWrite != nil { // first, so that nothing is removed if it is denied

@@ -119,15 +119,16 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	if !s.Once {
 		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
+	one, o, err := build(tc.AsMirror(file), s, kind)
 	var ofAgent *Source
 	if plain, ok := store.(Source); ok {
 		if !s.Once {
 			plain.forward = newForwardOnly(plain.Client, s, tc.Destination, func() bool { return false })
+			plain.hasText = func() bool { return len(one.template.LastValues()) > 0 }
 		}
 		ofAgent = &plain
 		store = &cachingSource{Source: plain}
 	}
-	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
 		one.source = ofAgent
 		if !s.Once && !tc.StrictExpiry {
@@ -199,6 +200,9 @@ func (one *Mirror) Status() mirror.Status {
 		}
 		if s.Cause == cause.Unwritable {
 			s.Cause = cause.Unrendered
+		}
+		if s.State == mirror.StateIncomplete && s.Files > 0 && one.template.HasWithdrawn() {
+			s.Cause = cause.Retained
 		}
 	}
 	named := len(s.Stopped) == 1 && len(s.Problems) == 1 && s.Problems[0].Path == s.Stopped[0]

@@ -36,6 +36,7 @@ type Source struct {
 	direct  *kv.Direct   // in the agent, in place of Client
 	log     *slog.Logger // for the warnings about a write; nil: they are dropped
 	forward *forwardOnly // around Client; nil: it has one agent, or nothing is remembered
+	hasText func() bool  // reports whether its template has read values before; nil: it has not
 }
 
 func (s Source) agent() transport {
@@ -60,7 +61,7 @@ func (s Source) List(ctx context.Context, prefix string, fn func(mirror.File) er
 	if _, ok := errors.AsType[*connect.Error](err); ok {
 		err = api.ErrorOf(err) // its text is the better one for the log
 	}
-	return cursor, err
+	return cursor, s.markDenial(ctx, prefix, err)
 }
 
 // Fetch implements mirror.Source. Small values that are shown come many at a time.
@@ -244,7 +245,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 	if codeOf(err) == api.CodeBadCursor {
 		return fmt.Errorf("%w: %w", mirror.ErrReset, err)
 	}
-	return err
+	return s.markDenial(ctx, prefix, err)
 }
 
 // fileOf converts an entry. An entry that a policy change removed has no version.

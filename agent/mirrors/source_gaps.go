@@ -30,6 +30,9 @@ func (s Source) gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Ga
 // Awaits implements template.Awaiter.
 func (s Source) Awaits(ctx context.Context, prefix string) (bool, error) {
 	gaps, err := s.gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ARRIVED})
+	if codeOf(err) == api.CodeDenied { // then nothing is on its way
+		return false, nil
+	}
 	return gaps.GetNotArrived() > 0, err
 }
 

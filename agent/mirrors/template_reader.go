@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
@@ -82,6 +83,10 @@ func (s Source) cursor(ctx context.Context) (string, error) {
 	if errors.Is(err, errFirst) {
 		err = nil
 	}
+	if codeOf(err) == api.CodeDenied && s.Prefix != "" && s.hasText != nil && s.hasText() { // its reads find out what it has lost
+		s.Prefix = ""
+		return s.cursor(ctx)
+	}
 	return cursor, err
 }
 
@@ -114,7 +119,7 @@ func (r *reader) Get(path string) (v template.Value, there bool, err error) {
 		v, there = valueOf(f, text), true
 		return err
 	})
-	return v, there, err
+	return v, there, r.store.markDenial(r.ctx, path, err)
 }
 
 // List implements template.Reader.
@@ -133,7 +138,7 @@ func (r *reader) List(prefix string, texts bool, fn func(template.Value) error) 
 		return fn(valueOf(f, e.GetValue()))
 	})
 	if err != nil {
-		return err
+		return r.store.markDenial(r.ctx, prefix, err)
 	}
 	for _, path := range large {
 		v, there, err := r.Get(path)

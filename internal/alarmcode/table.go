@@ -357,6 +357,8 @@ var (
 				"difference",
 			cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +
 				"the mirror tries again",
+			cause.Retained: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
+				"the file: syncagent mirror confirm NAME",
 			cause.Unrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
 				"that host says which",
 		},
@@ -406,6 +408,8 @@ var (
 		Hint: "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the " +
 			"message says",
 		ByCause: map[string]string{
+			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
+				"go: syncagent mirror confirm NAME",
 			cause.Closed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists " +
 				"all errors",
 		},

@@ -80,6 +80,9 @@ func (fe *fetcher) Causes(ctx context.Context, versions map[string]record.Versio
 		return map[string]step.Cause{}, nil
 	}
 	absences, err := fe.src.Absences(ctx, versions)
+	if err == nil {
+		err = fe.checkStillDenied(ctx)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("ask for what is gone below %s: %w", fe.o.Prefix, err)
 	}

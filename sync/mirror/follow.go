@@ -104,7 +104,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	ctx, cancel := context.WithCancel(ctx)
 	box := s.arrivals.open()
 	ended := make(chan error, 1)
-	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, s.arrivals.receive) }()
+	go func() { ended <- s.watch(ctx, cursor) }()
 	defer func() {
 		cancel()
 		<-ended //nolint:errcheck // follow has returned it, or ctx has ended

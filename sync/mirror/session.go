@@ -187,7 +187,11 @@ func (s *session) list(ctx context.Context) (cursor string, err error) {
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("list %s: %w", s.o.Prefix, err)
+		err = fmt.Errorf("list %s: %w", s.o.Prefix, err)
+		if !s.takesForEmpty(err) {
+			return "", err
+		}
+		s.denial.err = err
 	}
 	s.markAll()
 	return cursor, nil
@@ -252,6 +256,9 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	confirmed := s.board.confirmedRemovals()
+	if err := s.holdUncomposable(confirmed); err != nil {
+		return err
+	}
 	confirmedAtStart := maps.Clone(confirmed) // later confirmations last for the next pass, which compares the mounts
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err

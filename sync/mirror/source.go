@@ -54,6 +54,9 @@ type Change struct {
 // ErrReset is returned, perhaps wrapped, by Source.Watch when the cursor is not valid any more. The mirror lists again.
 var ErrReset = errors.New("the cursor is not valid any more, list again")
 
+// ErrDenied is wrapped by the errors of a Source if the policy, and nothing else, keeps it from reading.
+var ErrDenied = errors.New("the policy denies it")
+
 // Source is what a mirror reads: the store of an agent, or its API. Implementations are safe for concurrent use.
 // Prefixes are clean (record.CleanPrefix) and cover the path itself and all below.
 type Source interface {

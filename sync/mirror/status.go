@@ -183,6 +183,9 @@ func (s *session) report(void string) {
 	if now.Pinned && verdict == nil { // it has not compared its files with the source yet
 		state = StateStarting
 	}
+	if denied := s.denial.err; denied != nil {
+		state, why = StateFailing, strings.TrimSuffix(denied.Error()+"; "+why, "; ")
+	}
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	keepsVoid := void != "" && why != ""
 	if keepsVoid {
@@ -207,7 +210,7 @@ func (s *session) report(void string) {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped = mainCause, stopped
-		st.KeepsVoid = keepsVoid
+		st.KeepsVoid, st.Failure = keepsVoid, s.denial.err
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {

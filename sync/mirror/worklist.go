@@ -43,6 +43,7 @@ type findings struct {
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
 	lostOwners     map[string]string // files that have lost their owner, where that is no failure -> why
+	uncomposable   string            // a failing path whose removal waits for a confirmation; see holdUncomposable
 }
 
 // found returns the findings for a report. The maps are shared, since they may have a million paths: callers only read them.
@@ -54,6 +55,7 @@ func (f *findings) noteTaken(path, by string)             { f.taken[path] = by }
 func (f *findings) noteLoose(path string)                 { f.loose[path] = true }
 func (f *findings) noteLostAttributes(path, which string) { f.lostAttributes[path] = which }
 func (f *findings) noteLostOwner(path, why string)        { f.lostOwners[path] = why }
+func (f *findings) noteUncomposable(path string)          { f.uncomposable = path }
 func (f *findings) forgetLostOwner(path string)           { delete(f.lostOwners, path) }
 func (f *findings) forgetDrift()                          { clear(f.drifted) }
 
@@ -62,6 +64,9 @@ func (f *findings) removals() layout.Set {
 	removals := maps.Clone(f.held)
 	for p := range f.retained {
 		removals[p] = true
+	}
+	if f.uncomposable != "" {
+		removals[f.uncomposable] = true
 	}
 	return removals
 }

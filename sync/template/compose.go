@@ -77,7 +77,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	next, kept := &rendering{}, s.expiring.stillKept()
 	s.superseded.update(s.goodText(), s.latest(), s.latest()) // a text may have passed since the last rendering
 	_, err = s.store.View(limited, func(now Reader) error {
-		now, next.read = s.noting(now)
+		now, next.read = s.noting(s.denialsOf(now))
 		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, s.superseded.usable(s.latest())})
 		return ctx.Err()
 	})

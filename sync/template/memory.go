@@ -199,7 +199,7 @@ func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.V
 	for _, path := range slices.Sorted(maps.Keys(absences)) { // so that each retry says the same
 		switch absences[path] {
 		case mirror.Withdrawn:
-			return fmt.Errorf("%s: the policy no longer lets this host read it, and nobody deleted it: %w", path, errHeld)
+			return fmt.Errorf("%s: %w: %w", path, errWithdrawn, errHeld)
 		case mirror.Late:
 			return fmt.Errorf("%s: the store does not know of the version that is in the file: %w until that has caught up", path, errHeld)
 		}

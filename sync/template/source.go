@@ -115,6 +115,8 @@ type rendering struct {
 	at      time.Time      // when it was finished
 	took    time.Duration
 
+	denials denials // of the reads, without their store
+
 	read   map[string]Value // see Source.noting
 	listed []listedValue    // with a TTL, by path
 	added  []listedValue    // those of them that have expired
@@ -162,7 +164,8 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 	defer cancel()
 	var next *rendering
 	cursor, err := s.store.View(limited, func(r Reader) error {
-		r, read := s.noting(r)
+		denied := s.denialsOf(r)
+		r, read := s.noting(denied)
 		next = &rendering{}
 		lists := newKeepingReader(r, candidates)
 		next.Result, next.err = s.from(limited, lists)
@@ -177,6 +180,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 			next.Used.addUnreached(r, s.remembered())
 			next.Used.addUnreached(r, next.Used.named)
 		}
+		next.denials = denials{first: denied.first, failed: denied.failed}
 		s.readForGood(next, r, candidates)
 		next.read = read
 		return ctx.Err()
@@ -210,6 +214,8 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
+	} else {
+		next.err = s.explainWithdrawn(ctx, next)
 	}
 	if next.err == nil {
 		if err := s.rememberListed(ctx, next.listed); err != nil {
@@ -283,6 +289,8 @@ func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 	f := mirror.File{Path: s.o.Path, Version: s.versionOf(r), Size: int64(len(r.Text)), Mode: s.o.Mode}
 	if r.failed != nil {
 		f.Fault = r.failed.err.Error()
+	} else if r.err == nil && r.denials.first != nil {
+		f.Fault = r.denials.first.Error()
 	}
 	if s.tracks.Load() {
 		values := r.values()

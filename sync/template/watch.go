@@ -147,6 +147,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		askKeep = time.After(askAfter)
 	}
 	good := r.good
+	polls := r.failure() != nil || r.denials.first != nil // a right comes back without an event
 	for {
 		s.work.Allow(every)
 		select {
@@ -165,6 +166,10 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 			if errors.Is(err, errChanged) {
 				return last, nil
 			}
+			if errors.Is(err, mirror.ErrDenied) && len(s.remembered()) > 0 { // see denied.go
+				polls = true
+				continue
+			}
 			if err == nil {
 				err = errors.New("the watch ended")
 			}
@@ -179,7 +184,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				s.o.Log.Warn("cannot keep the values of the last good text: after a restart, backends may wait for a stopped change",
 					"template", s.o.From, "error", err)
 			}
-			if r.failure() != nil || r.Used.filesChanged() {
+			if polls || r.Used.filesChanged() {
 				return cause, nil
 			}
 			if good != before && !slices.Equal(s.onlyIn(good, r), r.goodKeys) {

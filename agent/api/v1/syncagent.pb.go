@@ -11180,6 +11180,8 @@ type KnownResponse_Answer struct {
 	Rollout bool `protobuf:"varint,8,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	// Somebody told all hosts to take what the path shows, though waves or commands have stopped it.
 	Accepted bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// The policy does not let the agent read the path, or the identity that calls. It is false if only local_rules stand in the way.
+	DeniedByPolicy bool `protobuf:"varint,23,opt,name=denied_by_policy,json=deniedByPolicy,proto3" json:"denied_by_policy,omitempty"`
 	// Only with the header Syncagent-Files or Syncagent-Renewals, and only for a version that the agent has seen renewed: when its last
 	// renewal expires, and when that was written.
 	Expires *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=expires,proto3" json:"expires,omitempty"`
@@ -11280,6 +11282,13 @@ func (x *KnownResponse_Answer) GetRollout() bool {
 func (x *KnownResponse_Answer) GetAccepted() bool {
 	if x != nil {
 		return x.Accepted
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetDeniedByPolicy() bool {
+	if x != nil {
+		return x.DeniedByPolicy
 	}
 	return false
 }
@@ -11423,7 +11432,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\x92\x05\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xbc\x05\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
 	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1ak\n" +
@@ -11431,7 +11440,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
-	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\x93\x03\n" +
+	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xbd\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -11442,7 +11451,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x18\n" +
 	"\arevoked\x18\a \x01(\bR\arevoked\x12\x18\n" +
 	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
-	"\baccepted\x18\t \x01(\bR\baccepted\x124\n" +
+	"\baccepted\x18\t \x01(\bR\baccepted\x12(\n" +
+	"\x10denied_by_policy\x18\x17 \x01(\bR\x0edeniedByPolicy\x124\n" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
 	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x1d\n" +
 	"\n" +

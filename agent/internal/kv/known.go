@@ -11,6 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -53,6 +54,7 @@ func (s *Service) known(ctx context.Context, p *acl.Policy, asked []*apiv1.Known
 		if err != nil {
 			return nil, err
 		}
+		answer.DeniedByPolicy = !s.direct && (!p.MayReadPath(s.Self, path) || access.CallerOf(ctx).DeniedByPolicy(p, path))
 		answers = append(answers, answer)
 	}
 	return answers, ctx.Err()

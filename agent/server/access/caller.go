@@ -110,6 +110,17 @@ func (c *Caller) ReadsAlike(a, b *acl.Policy, prefix string) bool {
 	return true
 }
 
+// DeniedByPolicy reports whether the caller may not read a path, and has its rights from the policy alone.
+func (c *Caller) DeniedByPolicy(p *acl.Policy, path string) bool {
+	switch rights := c.Rights.(type) {
+	case identityRights:
+		return !c.MayRead(p, path)
+	case subjectRights:
+		return len(rights.local) == 0 && !c.MayRead(p, path)
+	}
+	return false
+}
+
 // Denied returns the error for something that the caller or the agent may not do, such as "read /a".
 func (c *Caller) Denied(what string) error {
 	if _, local := c.Rights.(localRights); local {

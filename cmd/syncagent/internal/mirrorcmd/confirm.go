@@ -41,13 +41,15 @@ before it holds the rest. Large removals within ten seconds of each other count 
 Confirm also forces a change that a command has refused, that another host has stopped, or that
 waits for its turn in the waves. It skips the check, and the change is not rolled back.
 
-In three more cases, confirm acts on this host only:
+In four more cases, confirm acts on this host only:
 
   - A change waits because there is no disk space for one of its large files. Confirm applies it
     without that file. The check and the waves still apply.
   - A local edit stays, or an emptied directory stays empty, because the check passes that way and
     fails with the stored files. Confirm restores the stored files.
   - A template keeps expired values in its lists during a network partition. Confirm drops them.
+  - A template has values that this host may no longer read. Confirm renders it without them. If
+    the template needs them, confirm asks, and then removes the whole file.
 
 With --all-hosts, all other hosts confirm the same removals and force the same change, even if this
 host is still testing it. Offline hosts do so when they return. This host needs write permission
@@ -61,7 +63,7 @@ confirm clears its alarm, and nothing waits for it any longer.`,
 		RunE: cli.RunWith(env, runConfirm, &o),
 	}
 	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removals and force the change on all hosts")
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before forcing a change along with other held items")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before forcing a change or removing a template's file")
 	return cmd
 }
 
@@ -102,12 +104,25 @@ func (o confirmOptions) grant(send confirmCall, ask func([]*apiv1.MirrorHold) er
 
 // askForAll lists what a confirmation would grant, and fails unless the user agrees to all of it.
 func askForAll(env *cli.Env, holds []*apiv1.MirrorHold) error {
+	if len(holds) == 1 && holds[0].GetKind() == apiv1.MirrorHold_KIND_REMOVALS { // alone, only those of a template need a yes
+		return askForFile(env, strings.Join(holds[0].GetPaths(), ", "))
+	}
 	env.Warn("a confirmation would do all of this:%s", listHolds(holds))
 	if !env.Stdin.IsTerminal() {
 		return cli.Usagef("will not force a change together with something else without confirmation").
 			WithHint("if the change is wrong, repair its values first; to grant all of it, add -y")
 	}
 	return env.Confirm(false, "do all of it")
+}
+
+// askForFile fails unless the user agrees to the removal of a template's file.
+func askForFile(env *cli.Env, file string) error {
+	env.Warn("%s has values that this host may no longer read, and its template needs them: a confirmation removes the whole file", printable.Text(file))
+	if !env.Stdin.IsTerminal() {
+		return cli.Usagef("will not remove the file of a template without confirmation").
+			WithHint("to keep the rest of the file, take these values out of the template; to remove it, add -y")
+	}
+	return env.Confirm(false, "remove the file")
 }
 
 // summary counts what was granted.
