@@ -61,7 +61,7 @@ type service struct {
 	state                // without its gate
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	stopped    bool      // its last turn said that another host has stopped its change
-	removed    bool      // set by markRemoved, cleared by its next report
+	removed    bool      // its end is no fault; set by markRemoved until its next report
 	slot       *commandSlot
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity

@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/sync/mirror"
 )
 
@@ -113,7 +114,7 @@ func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state)
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
 	one.state, one.seen = now, time.Now()
 	one.End = serviceEnd{}
-	one.removed = false
+	one.removed = m.GetCause() == cause.Ended // nobody expects it back
 	if one.gate != nil {
 		one.gate.note(&now)
 	}

@@ -327,6 +327,8 @@ var (
 				"this host publishes (mode pull fetches them); if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
 			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
+			cause.Ended: "if this host left its group or lost the right by mistake: syncagent acl revert SERIAL; if the files should " +
+				"go: syncagent mirror confirm NAME",
 			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
 				"without that file: syncagent mirror confirm NAME",
 			cause.Edited: "if the edit or removal is right, as after the purge of a package: put or delete the value; syncagent status there " +

@@ -9,6 +9,7 @@ const Turn = "turn"
 const (
 	Removals = "removals" // too many files would go at once
 	Retained = "retained" // the store no longer shows values that nobody deleted; also of a template, and of a denied service
+	Ended    = "ended"    // a group's service has ended, and has left files that the host may no longer read
 	Stopped  = "stopped"  // another host has stopped the change
 	NoRoom   = "no-room"  // the change waits for a large value that the store has no room for
 	Edited   = "edited"   // the check refuses to undo a local edit, or to refill an emptied directory

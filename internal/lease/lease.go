@@ -126,6 +126,13 @@ func (b *Book) End(path string, v record.Version) (time.Time, bool) {
 	return time.UnixMilli(e.expires), known && !e.stays
 }
 
+// Has reports whether a version is known to have a TTL.
+func (b *Book) Has(path string, v record.Version) bool {
+	defer b.lock()()
+	_, known := b.leases[key{path, v}]
+	return known
+}
+
 // Ending returns the versions that do not stay.
 func (b *Book) Ending() []Lease { return b.Ended(time.UnixMilli(math.MaxInt64)) }
 

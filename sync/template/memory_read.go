@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lease"
 )
 
 // Remembered returns the values that the last text was made of, by a file that MemoryFile has named.
@@ -15,11 +16,33 @@ func Remembered(file string) map[string]record.Version { return remembered(file)
 // out what it cannot read.
 func RememberedIn(dir string) map[string]record.Version {
 	versions := map[string]record.Version{}
-	files, _ := os.ReadDir(dir)
-	for _, f := range files {
-		if filepath.Ext(f.Name()) == ".used" {
-			maps.Copy(versions, Remembered(filepath.Join(dir, f.Name())))
-		}
+	for _, file := range memoriesIn(dir) {
+		maps.Copy(versions, Remembered(file))
 	}
 	return versions
+}
+
+// RemembersTTL reports whether the files in a directory say that one of the values of RememberedIn has a TTL. Releases up to 0.6.0 say
+// that only of public values in lists.
+func RemembersTTL(dir string) bool {
+	for _, file := range memoriesIn(dir) {
+		leases, listed := lease.NewBook(lease.Options{Name: file}), newExpiring(file).all()
+		for path, v := range Remembered(file) {
+			inList, _ := findListed(listed, path)
+			if inList.Version == v || leases.Has(path, v) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func memoriesIn(dir string) (files []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".used" {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files
 }

@@ -48,8 +48,10 @@ func (d *Definition) equal(other *Definition) bool {
 // stateOf returns the state directory of a directory or file. It is the same for every service that keeps this destination.
 func stateOf(destination string) mirror.StateDir {
 	sum := sha256.Sum256([]byte(destination))
-	return mirror.StateDir(filepath.Join(StateDir, "destinations", fmt.Sprintf("%x", sum[:12])))
+	return mirror.StateDir(filepath.Join(destinationsDir(), fmt.Sprintf("%x", sum[:12])))
 }
+
+func destinationsDir() string { return filepath.Join(StateDir, "destinations") }
 
 // text returns the content of the unit's file.
 func (d *Definition) text() (string, error) {

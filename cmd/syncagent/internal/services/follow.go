@@ -3,6 +3,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -40,15 +41,21 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 	mirrors.ForFiles(client)
 	var running *follower
 	defer func() { running.stop(context.Cause(ctx)) }()
+	left := &leftovers{agent: client}
+	defer left.close()
 	started, logged := false, ""
 	for {
 		var groups []string
 		known := false
+		var unseen error // why leftovers may be missing from the status
 		err := withHost(ctx, env, func(h *host) error {
 			groups, known = h.groups, true
-			return h.follow(ctx, !started)
+			err := h.follow(ctx, !started)
+			unseen = left.look(ctx, &h.memory)
+			return err
 		})
 		started = started || err == nil
+		err = cmp.Or(err, unseen)
 		if err != nil && ctx.Err() == nil && err.Error() != logged {
 			log.Warn("the services of this host do not follow those of its groups", "error", err)
 			logged = err.Error()

@@ -19,9 +19,11 @@ import (
 // the new text would then have a change that this host has not tested.
 func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 	state := stateOf(d.To)
-	expiring, err := anyHasTTL(ctx, h.env, template.RememberedIn(string(state)))
-	if err != nil || !expiring {
-		return err
+	if !template.RemembersTTL(string(state)) { // the record comes first: a host that has left its group may not be allowed to ask
+		expiring, err := anyHasTTL(ctx, h.env, template.RememberedIn(string(state))) // earlier releases have recorded less
+		if err != nil || !expiring {
+			return err
+		}
 	}
 	inPlace, _ := os.ReadFile(d.To)
 	present, _ := d.source(d.store(h.env)).Render(ctx)

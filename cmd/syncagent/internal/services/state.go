@@ -64,6 +64,7 @@ type memory struct {
 	Starting []string `json:"starting,omitempty"`
 
 	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
+	Ended    map[string]string `json:"ended,omitempty"`    // the name of the last service of each destination that has none now
 }
 
 // refusal is a change of services that was taken back.

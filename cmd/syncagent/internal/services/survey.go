@@ -125,7 +125,7 @@ func (c *Content) addTemplate(ctx context.Context, env *cli.Env, d *Definition) 
 	c.addFile(d.To, expiring)
 }
 
-// anyHasTTL reports whether one of the values of a template has a TTL, or has expired.
+// anyHasTTL reports whether one of the values of a template has a TTL, or has expired. One that this host may not read has none.
 func anyHasTTL(ctx context.Context, env *cli.Env, used map[string]record.Version) (bool, error) {
 	for path := range used {
 		r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})

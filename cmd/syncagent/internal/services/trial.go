@@ -106,6 +106,7 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 	}
 	h.Services, t.Decided = want, true
 	h.noteMirrored(t.Released)
+	h.noteEnded(t.Old)
 	accept()
 	if err := h.save(); err != nil {
 		return err

@@ -1,0 +1,83 @@
+package services_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"syncagent/internal/testslow"
+)
+
+// Only the group may read /p0. What has a TTL goes with the host's membership, and the rest with a confirmation.
+func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
+	testslow.Mark(t)
+	f := newFleet(t)
+	b := f.hosts[1]
+	editPolicy := func(from, to string) {
+		text := regexp.MustCompile(from).ReplaceAllString(f.do("acl", "show", "--quiet"), to)
+		must(t, os.WriteFile(f.top+"/policy", []byte(text), 0o600))
+		f.do("acl", "apply", f.top+"/policy", "--yes", "--drop")
+	}
+	awaitFiles := func(want ...string) {
+		t.Helper()
+		f.eventually(func() string {
+			files, _ := filepath.Glob(b.dir + "/out/[^.]*")
+			below, _ := filepath.Glob(b.dir + "/out/*/[^.]*")
+			got := strings.Fields(strings.ReplaceAll(strings.Join(append(files, below...), " "), b.dir+"/out/", ""))
+			if slices.Equal(got, want) {
+				return ""
+			}
+			return "the files are " + strings.Join(got, " ")
+		})
+	}
+	awaitHeld := func(want int) {
+		t.Helper()
+		f.eventually(func() string {
+			_, status := b.run("", "status")
+			counted := regexp.MustCompile(`: held, [12] files`).FindAllString(status, -1)
+			if len(counted) == want && strings.Count(status, "mirror confirm NAME") == want && !strings.Contains(status, ": gone") {
+				return ""
+			}
+			return status
+		})
+	}
+	confirm := func(want int, args ...string) {
+		t.Helper()
+		if code, out := b.run("", append([]string{"mirror", "confirm"}, args...)...); code != want {
+			t.Fatalf("%s: exit code %d, want %d: %s", args, code, want, out)
+		}
+	}
+	editPolicy(`(?m)^b +/ +rw$`, "b /syncagent rw\nb /p1 read\nb /t read\n@blue /p0 read")
+	f.do("put", "/p0/ttl0", "token", "--mode", "0600", "--ttl", "24h", "--wait", "all")
+	f.do("put", "/t/token", `{{ keyOrDefault "/p0/ttl0" "none" }}`, "--wait", "all")
+	f.do("put", "/t/password", `{{ key "/p0/only0" }}`, "--wait", "all")
+	must(t, os.WriteFile(f.top+"/services.yaml", []byte(strings.ReplaceAll(`"@blue":
+  mirrors:
+    - {name: secrets, prefix: /p0, dir: 'OUT/secrets'}
+    - {name: open, prefix: /p1, dir: 'OUT/open', include: [common]}
+  templates:
+    - {name: token, source: /t/token, from_store: true, destination: 'OUT/token', strict_expiry: true}
+    - {name: password, source: /t/password, from_store: true, destination: 'OUT/password'}
+`, "OUT", f.top+"/{self}/out")), 0o600))
+	f.do("services", "apply", f.top+"/services.yaml", "--wait", "all")
+	awaitFiles("open", "password", "secrets", "token", "open/common", "secrets/common", "secrets/only0", "secrets/ttl0")
+
+	editPolicy(`(?m)^group @blue b\n`, "")
+	awaitFiles("open", "password", "secrets", "open/common", "secrets/common", "secrets/only0")
+	awaitHeld(2)
+	b.powerOff()
+	must(t, os.WriteFile(b.dir+"/out/secrets/common", []byte("the operator's"), 0o600))
+	b.boot()
+	awaitHeld(2)
+	f.do("put", "/p1/common", "new", "--wait", "all", "--for", "mirrored")
+
+	confirm(2, "password")
+	confirm(3, "open")
+	confirm(0, "secrets")
+	confirm(0, b.dir+"/out/password", "-y")
+	awaitFiles("open", "secrets", "open/common", "secrets/common")
+	awaitHeld(0)
+}
