@@ -169,7 +169,7 @@ func (s *Source) Expired(by time.Time) map[string]time.Time {
 // IsBlind reports whether there is no text because the store does not show what the template reads, although nobody deleted it.
 func (s *Source) IsBlind() bool {
 	last := s.latest()
-	return last.err != nil && (last.isHeld() || last.Used.readFailed)
+	return last.err != nil && (last.isHeld() || last.Used.readFailed || errors.Is(last.err, errWithdrawn))
 }
 
 // WithoutExpired makes the text in place anew without some values, and without the store. Fetch has it until the next call of this

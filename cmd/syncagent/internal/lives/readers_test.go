@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,8 @@ var secretEvents = []struct {
 	happen func(*vault)
 }{
 	{"values expire without the source", expireWithoutSource},
+	{"the host loses its right", loseRight},
+	{"the host leaves its group", leaveGroup},
 }
 
 // reader is one kind. In its paths, $OUT is a directory of its own, and $TEMPLATE is the file with vaultTemplate.
@@ -90,6 +93,57 @@ func expireWithoutSource(v *vault) {
 	v.startAgent()
 	v.expect(anyReader, "password")
 }
+
+func loseRight(v *vault) {
+	v.sign(v.admin, "acl", "apply", v.edited(v.admin, "@vault /vault read\n", ""))
+	v.restart()
+	time.Sleep(5 * time.Minute)
+	v.expectNow(anyReader, "password token")
+	v.confirmAll()
+	v.restart()
+	time.Sleep(time.Minute)
+	v.expectNow(reportsToAgent, "")
+	v.expectNow(func(r reader) bool { return !reportsToAgent(r) }, "password token")
+	v.sign(v.admin, "acl", "apply", v.edited(v.admin, "@web peer\n", "@web peer\n@vault /vault read\n"))
+	v.expect(anyReader, "password token")
+}
+
+// leaveGroup takes the right, but not the readers. Package services tests the end of a group's own services.
+func leaveGroup(v *vault) {
+	v.put("token --mode 0600 --ttl 3m")
+	time.Sleep(10 * time.Second)
+	v.sign(v.admin, "acl", "apply", v.edited(v.admin, "group @vault "+v.subject.name, "group @vault "+v.admin.name))
+	v.restart()
+	time.Sleep(time.Minute)
+	v.expectNow(anyReader, "password token")
+	time.Sleep(2 * time.Minute)
+	v.expectNow(anyReader, "password")
+	v.confirmAll()
+}
+
+// confirmAll confirms each reader that has files, which the status must count and name.
+func (v *vault) confirmAll() {
+	v.t.Helper()
+	for _, r := range readers {
+		target, status := v.out(r), v.subject.run("status").stdout
+		if r.template {
+			target = filepath.Join(target, "text")
+		} else if r.only != "" {
+			target = filepath.Join(target, r.only)
+		}
+		if has, _ := v.has(r); len(has) == 0 || !reportsToAgent(r) {
+			continue
+		}
+		counted := regexp.MustCompile(regexp.QuoteMeta(target) + `: (held|failing|incomplete), [12] files`)
+		if !counted.MatchString(status) || !strings.Contains(status, "mirror confirm NAME") {
+			v.t.Fatalf("the status does not offer the files of %s:\n%s", r.name, status)
+		}
+		v.subject.run("mirror", "confirm", target)
+	}
+	v.expect(reportsToAgent, "")
+}
+
+func reportsToAgent(r reader) bool { return !strings.Contains(r.line, "--server") }
 
 // vault is a network of an admin's host and the subject, which has the readers. The subject may read /vault as a member of @vault.
 type vault struct {
