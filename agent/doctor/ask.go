@@ -112,7 +112,7 @@ func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
 		return a.GetHint()
 	}
 	i := slices.IndexFunc(mirrors, func(m *apiv1.Mirror) bool { return m.GetName() == a.GetSubject() })
-	if i >= 0 && mirrors[i].GetCause() == cause.Retained {
+	if i >= 0 && mirrors[i].GetCause() == cause.NoRight {
 		return a.GetHint()
 	}
 	if i < 0 || !isDenied(mirrors[i], a) {

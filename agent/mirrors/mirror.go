@@ -202,7 +202,7 @@ func (one *Mirror) Status() mirror.Status {
 			s.Cause = cause.Unrendered
 		}
 		if s.State == mirror.StateIncomplete && s.Files > 0 && one.template.HasWithdrawn() {
-			s.Cause = cause.Retained
+			s.Cause = cause.Withdrawn
 		}
 	}
 	named := len(s.Stopped) == 1 && len(s.Problems) == 1 && s.Problems[0].Path == s.Stopped[0]

@@ -117,7 +117,7 @@ var (
 	})
 	CertificateEnds = define(Kind{
 		Code: "certificate-ends", Urgency: lastDay, Spreads: true, OwnRule: true,
-		Means:  "a certificate in this host's files needs renewal",
+		Means: "a certificate in this host's files needs renewal",
 		Detail: "It has expired, or expires within two weeks. If its lifetime is below 56 days, the alarm starts in the last quarter of that time. " +
 			"A CRL raises it in the last tenth of its life",
 		Hint: "find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a " +
@@ -359,7 +359,7 @@ var (
 				"difference",
 			cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +
 				"the mirror tries again",
-			cause.Retained: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
+			cause.Withdrawn: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
 				"the file: syncagent mirror confirm NAME",
 			cause.Unrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
 				"that host says which",
@@ -410,7 +410,7 @@ var (
 		Hint: "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the " +
 			"message says",
 		ByCause: map[string]string{
-			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
+			cause.NoRight: "if this host lost the right to read the prefix by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
 			cause.Closed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists " +
 				"all errors",

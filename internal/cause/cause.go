@@ -8,7 +8,7 @@ const Turn = "turn"
 // Of a mirror that is held.
 const (
 	Removals = "removals" // too many files would go at once
-	Retained = "retained" // the store no longer shows values that nobody deleted; also of a template, and of a denied service
+	Retained = "retained" // the store no longer shows values that nobody deleted
 	Ended    = "ended"    // a group's service has ended, and has left files that the host may no longer read
 	Stopped  = "stopped"  // another host has stopped the change
 	NoRoom   = "no-room"  // the change waits for a large value that the store has no room for
@@ -21,6 +21,7 @@ const (
 	Drifted    = "drifted"    // files differ from the store, and the settings say to report that
 	Unwritable = "unwritable" // paths cannot be written, removed or published
 	Unrendered = "unrendered" // the file of a template cannot be made
+	Withdrawn  = "withdrawn"  // the file of a template has values that the host may no longer read
 )
 
 // Of a mirror that is halted or failing.
@@ -30,6 +31,7 @@ const (
 	Unbound  = "unbound"  // it was replaced, and the bind mount that made it writable stayed with the old one
 	Closed   = "closed"   // its settings cannot work on this host
 	Denied   = "denied"   // it may not write its directory or its journal
+	NoRight  = "no-right" // it has files, and the policy denies it their prefix
 	Stalled  = "stalled"  // see package stall
 )
 

@@ -239,6 +239,8 @@ func (s *session) mainCause(stopped bool, reasons map[string]string) string {
 	switch {
 	case s.delayer.delay() == step.LongDelay:
 		return cause.NoRoom
+	case s.denial.err != nil && len(found.held)+len(found.retained) > 0:
+		return cause.NoRight
 	case len(found.held) > 0:
 		return cause.Removals
 	case len(found.retained) > 0:
