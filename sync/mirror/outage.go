@@ -239,7 +239,7 @@ func (m *Mirror) expireAlone(ctx context.Context, j *journal.Journal) {
 	case kept != "":
 		log.Warn(KeepsVoid, "error", kept)
 	default:
-		log.Info("expired values were removed without the agent")
+		log.Info("values have expired while the agent could not be asked")
 	}
 }
 
@@ -250,6 +250,9 @@ func (m *Mirror) dropExpired(ctx context.Context, j *journal.Journal, expired ma
 		return "", err
 	}
 	root, err := rootdir.Open(m.rootOptions(j))
+	if err != nil && m.shareThere(j) == 0 { // a reboot has emptied the directory
+		return "", nil
+	}
 	if err != nil {
 		return "", err
 	}

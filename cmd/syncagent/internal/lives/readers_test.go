@@ -13,10 +13,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 )
 
 // Mirrors and templates must treat a secret alike, wherever they run. So one host has a reader of every kind, all of the values below
@@ -28,6 +30,8 @@ var secretEvents = []struct {
 	happen func(*vault)
 }{
 	{"values expire without the source", expireWithoutSource},
+	{"a directory in memory is emptied", emptyMemory},
+	{"a value becomes private", becomePrivate},
 	{"the host loses its right", loseRight},
 	{"the host leaves its group", leaveGroup},
 }
@@ -58,6 +62,7 @@ var readers = []reader{
 const vaultTemplate = `{{ range ls "vault" }}{{ .Key }}={{ .Value }}` + "\n{{ end }}"
 
 func TestEveryReaderThroughTheLifeOfASecret(t *testing.T) {
+	testslow.Mark(t)
 	for _, e := range secretEvents {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(e.name, ", restart ", restarts), func(t *testing.T) {
@@ -144,6 +149,65 @@ func (v *vault) confirmAll() {
 }
 
 func reportsToAgent(r reader) bool { return !strings.Contains(r.line, "--server") }
+
+// emptyMemory does to the files what a reboot does to /run. Other programs are faster there, except in the directory of a mirror.
+func emptyMemory(v *vault) {
+	empty := func() {
+		for _, r := range readers {
+			must(v.t, os.RemoveAll(v.out(r)))
+			if r.template || r.only != "" {
+				must(v.t, os.Mkdir(v.out(r), 0o755))
+				must(v.t, os.WriteFile(filepath.Join(v.out(r), "foreign.pid"), nil, 0o644))
+			}
+		}
+	}
+	if v.restarts {
+		v.reboot(empty)
+	} else {
+		empty()
+	}
+	v.expect(anyReader, "password token")
+	v.put("grant")
+	v.expect(anyReader, "grant password token")
+}
+
+// becomePrivate needs files that inherit an ACL, by which the group 12345 may read them.
+func becomePrivate(v *vault) {
+	const none = "\xff\xff\xff\xff"
+	const teamReads = "\x02\x00\x00\x00" + "\x01\x00\x07\x00" + none + "\x04\x00\x05\x00" + none + "\x08\x00\x05\x00\x39\x30\x00\x00" +
+		"\x10\x00\x05\x00" + none + "\x20\x00\x05\x00" + none
+	v.put("password --mode 0644")
+	v.put("token --mode 0644")
+	time.Sleep(time.Second)
+	v.reboot(func() { // the readers start anew, since a template keeps the mode that its file has had
+		must(v.t, errors.Join(os.RemoveAll(filepath.Join(v.dir, "state")), os.RemoveAll(filepath.Join(v.subject.dir, "data", "mirrors"))))
+		for _, r := range readers {
+			must(v.t, errors.Join(os.RemoveAll(v.out(r)), os.Mkdir(v.out(r), 0o755)))
+			if syscall.Setxattr(v.out(r), "system.posix_acl_default", []byte(teamReads), 0) != nil {
+				v.t.Log("the file system has no access control lists")
+			}
+		}
+	})
+	expectShared := func(want bool) {
+		v.t.Helper()
+		time.Sleep(15 * time.Second)
+		v.expectNow(anyReader, "password token")
+		for _, r := range readers {
+			info, err := os.Stat(filepath.Join(v.out(r), map[bool]string{false: "token", true: "text"}[r.template]))
+			must(v.t, err)
+			if shared := info.Mode()&0o044 != 0; shared != want { // with an ACL, the bits of the group are its mask
+				v.t.Errorf("the file of %s has the mode %v", r.name, info.Mode())
+			}
+		}
+	}
+	expectShared(true)
+	if v.restarts {
+		v.reboot(func() { v.put("token --mode 0600") })
+	} else {
+		v.put("token --mode 0600")
+	}
+	expectShared(false)
+}
 
 // vault is a network of an admin's host and the subject, which has the readers. The subject may read /vault as a member of @vault.
 type vault struct {

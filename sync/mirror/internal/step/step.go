@@ -326,6 +326,10 @@ func (s *Stepper) Expire(ctx context.Context, p plan.Plan) (refusal string, err 
 	if why := s.refusalOf(st); why != "" && !st.forced {
 		return why, nil
 	}
+	s.causes = map[string]Cause{}
+	for _, i := range p.Removals() {
+		s.causes[i.Path] = Expired
+	}
 	err = s.applyStep(ctx, p, st)
 	return s.refusal, err
 }
