@@ -144,8 +144,8 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err := a.placer.failLocked(p, files); err != nil {
 		return err
 	}
-	if rest, dropped := a.placer.withoutFailedWrites(p); dropped {
-		return a.applyAllOrNothing(ctx, rest)
+	if a.placer.failsAny(p) {
+		return a.applyRest(ctx, p)
 	}
 	if len(visiblePaths(p, files)) == 0 {
 		return a.placer.replace(p, files) // nothing that anybody could see changes
@@ -155,8 +155,7 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	}
 	err = a.vet(ctx, p, files)
 	if errors.Is(err, errBadName) {
-		rest, _ := a.placer.withoutFailedWrites(p)
-		return a.applyAllOrNothing(ctx, rest)
+		return a.applyRest(ctx, p)
 	}
 	if err != nil || a.stepper.Refused() {
 		return err
@@ -169,10 +168,18 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	if rest, dropped := a.placer.withoutFailedWrites(p); dropped { // the backup has failed for some
-		return a.applyAllOrNothing(ctx, rest)
+	if a.placer.failsAny(p) { // the backup has failed for some
+		return a.applyRest(ctx, p)
 	}
 	return a.goLive(ctx, p, files)
+}
+
+// applyRest starts again without the writes of which a path has failed.
+func (a *applier) applyRest(ctx context.Context, p plan.Plan) error {
+	if err := a.placer.findDeletes(ctx, &p); err != nil {
+		return err
+	}
+	return a.applyAllOrNothing(ctx, a.placer.withoutFailedWrites(p))
 }
 
 // vet has the check judge staged files, and then the file system their names.

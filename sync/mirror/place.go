@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -376,31 +377,51 @@ func (pl *placer) clearNext() {
 	}
 }
 
-// withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
-// whole. All paths of a failed write wait, and so do removals of which the write is not known. An expired file waits for no other.
-// Dropped reports whether anything was left out.
-func (pl *placer) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool) {
-	why, last := map[record.ID]string{}, ""
-	for _, i := range p.Changes() {
-		if reason, failed := pl.todo.failure(i.Path); failed {
-			last = "it waits for " + pl.o.absolute(i.Path) + ", which cannot be written: " + reason
-			why[i.WriteID()] = last
+// failsAny reports whether a path that the plan changes has failed.
+func (pl *placer) failsAny(p plan.Plan) bool {
+	return slices.ContainsFunc(p.Changes(), func(i plan.Item) bool { _, failed := pl.todo.failure(i.Path); return failed })
+}
+
+// findDeletes asks the source which writes the removals of a plan belong to. A watch says that only once, and a list never.
+func (pl *placer) findDeletes(ctx context.Context, p *plan.Plan) error {
+	if pl.o.File != "" { // it has no other path
+		return nil
+	}
+	unknown := map[string]record.Version{}
+	for _, i := range p.Removals() {
+		if i.ChangedBy.IsZero() && !i.Expired {
+			unknown[pl.o.absolute(i.Path)] = i.Base.Version
 		}
 	}
-	if last == "" {
-		return p, false
+	ends, err := pl.fetcher.Lifetimes(ctx, unknown)
+	for _, items := range [][]plan.Item{p.RemoveFirst, p.Remove} {
+		for n, i := range items {
+			items[n].ChangedBy = cmp.Or(i.ChangedBy, ends[pl.o.absolute(i.Path)].Deleted)
+		}
 	}
-	why[record.ID{}] = last
+	return err
+}
+
+// withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
+// whole. All paths of a failed write wait, and so do removals that may be a part of it.
+func (pl *placer) withoutFailedWrites(p plan.Plan) plan.Plan {
+	why := map[record.ID]string{}
+	for _, i := range p.Changes() {
+		if reason, failed := pl.todo.failure(i.Path); failed {
+			text := "it waits for " + pl.o.absolute(i.Path) + ", which cannot be written: " + reason
+			why[i.WriteID()], why[record.ID{}] = text, text
+		}
+	}
 	p.DropChanges(func(i plan.Item) bool {
 		if _, failed := pl.todo.failure(i.Path); failed {
 			return true
 		}
 		reason, waits := why[i.WriteID()]
-		if !waits || i.Expired {
+		if !waits || i.GoesAlone() {
 			return false
 		}
 		pl.todo.setFailing(i.Path, reason)
 		return true
 	})
-	return p, true
+	return p
 }

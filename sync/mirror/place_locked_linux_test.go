@@ -120,6 +120,56 @@ func TestExpiredFileDoesNotWaitForALockedOne(t *testing.T) {
 	b.expect(map[string]string{"key": "1"})
 }
 
+func TestRemovalWithoutADeleteDoesNotWaitForALockedFile(t *testing.T) {
+	t.Parallel()
+	for name, why := range map[string]Absence{"revoked": Revoked, "taken back": TakenBack, "confirmed": Confirmed} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.opt.Check = []string{"true"}
+			b.src.write(put("/p/key", "1"), put("/p/token", "1"))
+			b.mustOnce()
+			b.chattr("key", immutable)
+			b.src.write(put("/p/key", "2"))
+			b.src.writeFor(why, del("/p/token"))
+			clear(b.src.deletes)
+			if err := b.once(); !errors.Is(err, ErrIncomplete) {
+				t.Error(err)
+			}
+			b.expect(map[string]string{"key": "1"})
+		})
+	}
+}
+
+// Only a watch names the write of a delete, and only once. A new session is like a retry.
+func TestDeleteKeepsItsWriteBesideALockedFile(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		writes [][]op
+		want   map[string]string
+	}{
+		"it is locked":        {[][]op{{put("/p/crt", "2"), del("/p/key")}}, map[string]string{"crt": "1", "key": "1"}},
+		"of the locked write": {[][]op{{del("/p/crt"), put("/p/key", "2")}}, map[string]string{"crt": "1", "key": "1"}},
+		"of another write":    {[][]op{{put("/p/key", "2")}, {del("/p/crt")}}, map[string]string{"key": "1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.opt.Check, b.src.keepsDeleted = []string{"true"}, true
+			b.src.write(put("/p/crt", "1"), put("/p/key", "1"))
+			b.mustOnce()
+			b.chattr("key", immutable)
+			for _, ops := range c.writes {
+				b.src.write(ops...)
+			}
+			if err := b.once(); !errors.Is(err, ErrIncomplete) {
+				t.Error(err)
+			}
+			b.expect(c.want)
+		})
+	}
+}
+
 func TestSwapTakesOverNoHalfOfALockedPair(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)

@@ -16,6 +16,13 @@ func (i *Item) WriteID() record.ID {
 	return i.ChangedBy.Write
 }
 
+// GoesAlone reports whether the item is a removal that waits for no other path: its value must not stay on any disk, or an operator
+// wants it gone and no delete ties it to a write.
+func (i *Item) GoesAlone() bool {
+	confirmedAlone := i.Confirmed && !i.HasDesired && i.ChangedBy.IsZero()
+	return i.Expired || i.Revoked || confirmedAlone
+}
+
 // Desired describes the value that the source shows at a path.
 type Desired struct {
 	Version    record.Version
@@ -118,6 +125,7 @@ type Item struct {
 	Confirmed        bool           // an operator agreed to the removal for all hosts
 	Expires          bool           // the value that is gone had a time to live
 	Expired          bool           // and that time is over
+	Revoked          bool           // the value is gone because its author was revoked
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown

@@ -65,6 +65,7 @@ func (s *Stepper) Explain(i *plan.Item) {
 		i.Absence = plan.Absence(c)
 	}
 	i.Expired = !i.HasDesired && c == Expired
+	i.Revoked = !i.HasDesired && c == Revoked
 	i.Expires = i.Expired || !i.HasDesired && !i.Base.Expires.IsZero()
 }
 
