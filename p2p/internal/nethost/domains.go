@@ -30,6 +30,9 @@ func (lookup Lookup) InEveryDomain(domains []string) Lookup {
 		for _, full := range fullNames(name, domains) {
 			for _, version := range versions {
 				ips, err = lookup(ctx, version, full)
+				if lookup.refusesLabel(ctx, strings.TrimSuffix(full, "."), err) {
+					err = &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+				}
 				if err == nil || Unanswered(err) {
 					return ips, err
 				}
@@ -39,8 +42,21 @@ func (lookup Lookup) InEveryDomain(domains []string) Lookup {
 	}
 }
 
-// fullNames returns what a name may stand for. One without a dot stands for itself only if there is no domain: systemd-resolved
-// and others answer such a name with a failure even while DNS works.
+// missingName exists nowhere, and only a working name server can say so: RFC 6761 has caches pass it on.
+const missingName = "no-such-host.example."
+
+// refusesLabel reports whether the lookup of a name has failed only because it has no dot. systemd-resolved sends no such name to a
+// server, and answers with a failure if it knows no host of that name. Docker passes that on for a container that does not run.
+func (lookup Lookup) refusesLabel(ctx context.Context, name string, err error) bool {
+	failed, ok := errors.AsType[*net.DNSError](err)
+	if !ok || failed.IsNotFound || failed.IsTimeout || strings.Contains(name, ".") {
+		return false
+	}
+	_, err = lookup(ctx, "ip4", missingName)
+	return !Unanswered(err)
+}
+
+// fullNames returns what a name may stand for. One without a dot stands for itself only if there is no domain.
 func fullNames(name string, domains []string) (names []string) {
 	if strings.HasSuffix(name, ".") {
 		return []string{name}

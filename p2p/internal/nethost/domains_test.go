@@ -19,7 +19,8 @@ func TestNameIsMissingOnlyIfEveryDomainSaysSo(t *testing.T) {
 		"the first domain fails":         {"web1", two, []string{"ip4 web1.a.test."}, true},
 		"the last one fails for IPv6":    {"web1", two, []string{"ip6 web1.b.test."}, true},
 		"a single label is refused":      {"web1", two, []string{"ip web1", "ip4 web1.", "ip6 web1."}, false},
-		"the same without a domain":      {"web1", nil, []string{"ip web1", "ip4 web1."}, true},
+		"the same without a domain":      {"web1", nil, []string{"ip web1", "ip4 web1.", "ip6 web1."}, false},
+		"no domain, and all names fail":  {"web1", nil, []string{"ip web1", "ip4 web1.", "ip4 no-such-host.example."}, true},
 		"a name with a dot fails itself": {"web1.test", two, []string{"ip4 web1.test."}, true},
 		"a full name has no domain":      {"web1.test.", two, []string{"ip4 web1.test.a.test."}, false},
 	} {
