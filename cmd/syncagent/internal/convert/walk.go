@@ -17,6 +17,11 @@ import (
 // link to each other have ten million paths.
 const maxNestedLinks = 100_000
 
+// UnlistedError is the reason why a directory was left out.
+type UnlistedError struct{ error }
+
+func (e UnlistedError) Unwrap() error { return e.error }
+
 // walked is a directory on the way of a walk.
 type walked struct {
 	name   string
@@ -26,7 +31,7 @@ type walked struct {
 }
 
 // walk calls fn for every selected regular file below a directory, depth first, names ascending, and with an error for everything that
-// is neither file nor directory or cannot be read.
+// is neither file nor directory or cannot be read. That need not be selected itself, since selected files may lie behind it.
 func (d Dir) walk(fn func(name string, err error) error) error {
 	dirs := []*walked{{name: "."}}
 	nestedLinks := 0
@@ -38,7 +43,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			return fmt.Errorf("read directory: %w", err)
 		}
 		if err != nil {
-			if err := fn(dir.name, ioerr.Reason(err)); err != nil {
+			if err := fn(dir.name, UnlistedError{ioerr.Reason(err)}); err != nil {
 				return err
 			}
 			continue
@@ -61,10 +66,10 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			case err == nil && kind.IsDir():
 				below = append(below, &walked{name: name, parent: dir, linked: dir.linked || isLink})
 				continue
-			case !d.within.Takes(name):
-				continue
 			case err == nil && !kind.IsRegular():
 				err = Irregular(kind)
+			case err == nil && !d.within.Takes(name):
+				continue
 			}
 			if err := fn(name, err); err != nil {
 				return err

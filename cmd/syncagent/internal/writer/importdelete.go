@@ -57,8 +57,8 @@ func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths
 func (i *Importer) deleteRest(ctx context.Context) error {
 	gone, err := i.gone(ctx, &i.census, i.skipped)
 	if err == nil && len(gone) > 0 {
-		err = i.sendPending(ctx, false)
-		gone = slices.DeleteFunc(gone, func(path string) bool { return record.AnyCovers(i.skipped, path) }) // the agent may have refused it
+		err = cmp.Or(i.skipUnseen(gone), i.sendPending(ctx, false))
+		gone = slices.DeleteFunc(gone, func(path string) bool { return record.AnyCovers(i.skipped, path) }) // also a file that the agent has refused
 	}
 	if err != nil {
 		return err

@@ -34,7 +34,7 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 		path := record.Join(i.prefix, v.Name)
 		selected, _ := i.selects(ctx, v)
 		switch {
-		case !selected:
+		case !selected && !i.mayHide(v):
 		case v.LeftOut != nil, checkWritable(path) != nil:
 			skipped = append(skipped, path)
 		default:

@@ -57,6 +57,7 @@ type Importer struct {
 	tools   map[string]bool     // whether the store has something below a name as tools give it to their own files
 	skipped []string            // paths that were left out; --delete keeps everything at and below them
 	links   int                 // of them, symbolic links
+	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
 	remarks map[string]remarked // what was left out because nobody misses it
 
 	intent       intent          // only with --wait
@@ -90,6 +91,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
+		unseen: map[string]error{},
 	}
 	return i, nil
 }
@@ -156,6 +158,9 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return err
 	}
 	i.bar.Step()
+	if i.mayHide(v) {
+		i.noteUnseen(v)
+	}
 	if selected, remark := i.selects(ctx, v); !selected {
 		return i.passOver(v, remark)
 	}
