@@ -6,7 +6,7 @@
 //
 // The file is a series of JSON lines, of which a later one replaces an earlier one for the same version. A value that stays costs a line
 // when it comes and one at its first renewal. Other values cost a line for each renewal. Lines are written at once, so they survive the
-// end of the process, and are synced within syncEvery.
+// end of the process. The first renewal of a value that stays is synced at once, and other lines within syncEvery.
 package lease
 
 import (
@@ -116,6 +116,9 @@ func (b *Book) Note(l Lease) {
 	b.leases[k] = next
 	if next != old && !old.stays {
 		b.unsaved = append(b.unsaved, encode(k, next)...)
+	}
+	if known && next.stays && !old.stays {
+		b.synced = time.Time{} // Save syncs at once: after a power cut, the value must not count as never renewed
 	}
 }
 

@@ -110,3 +110,14 @@ func TestFileGoesWithTheLastValue(t *testing.T) {
 		t.Error("the file stays")
 	}
 }
+
+func TestFirstRenewalOfAPublicValueIsSyncedAtOnce(t *testing.T) {
+	b := open(t, options(t))
+	note(b, Lease{Expires: first})
+	before := b.synced
+	note(b, Lease{Expires: later})
+	defer b.lock()()
+	if b.syncing != nil || !b.synced.After(before) {
+		t.Error("the renewal waits for a sync")
+	}
+}
