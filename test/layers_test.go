@@ -33,7 +33,7 @@ const cmdLives = "cmd/syncagent/internal/lives"
 // below it; the longest match counts. This is the table of docs/design-packages.md. All but the pure
 // packages may import the leaves in internal.
 var below = map[string][]string{
-	"cmd/syncagent":          {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
+	"cmd/syncagent":          {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
 	cmdCLI:                   {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "agent/keys", "acl", "crdtstore/record", "configs/usertext"},
 	cmdWriter:                {"cmd/syncagent", cmdCLI, "agent/api", "agent/client", "agent/keys", "agent/rollout", "crdtstore/record", "sync/mirror", "configs/usertext"},
 	cmdLives:                 {"cmd/syncagent", cmdCLI, "acl", "agent", "agent/api", "crdtstore/record", "p2p", "test/member", "test/wire"},
