@@ -1,6 +1,7 @@
 package template
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -35,6 +36,14 @@ func RemembersTTL(dir string) bool {
 		}
 	}
 	return false
+}
+
+// RemoveCopies removes the values that ended templates have saved in a directory to let others expire without the store.
+func RemoveCopies(dir string) (err error) {
+	for _, file := range memoriesIn(dir) {
+		err = errors.Join(err, saveListed(file+inputsSuffix, nil))
+	}
+	return err
 }
 
 func memoriesIn(dir string) (files []string) {

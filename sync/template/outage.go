@@ -24,6 +24,9 @@ import (
 // For a restart, these values are saved beside Options.Memory while one of them can expire that way. A secret is not: the record says
 // where the rendered file has it. If the template has transformed it, no new text can be made after a restart.
 
+// inputsSuffix follows Options.Memory in the name of that record.
+const inputsSuffix = "-text"
+
 // inputs are what a text was made of. They never change.
 type inputs struct {
 	text    record.Version
@@ -51,7 +54,7 @@ func newPlaced(o Options) *placed {
 		return in == nil || in.known[path] == v
 	}}
 	if o.Memory != "" && !o.Once {
-		p.file, book.Name = o.Memory+"-text", o.Memory
+		p.file, book.Name = o.Memory+inputsSuffix, o.Memory
 	}
 	p.leases = lease.NewBook(book)
 	return p

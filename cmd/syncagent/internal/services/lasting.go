@@ -8,6 +8,7 @@ import (
 	"context"
 	"os"
 
+	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -26,9 +27,17 @@ func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 		}
 	}
 	inPlace, _ := os.ReadFile(d.To)
-	present, _ := d.source(d.store(h.env)).Render(ctx)
+	present, unrendered := d.source(d.store(h.env)).Render(ctx)
 	lasting, failed := d.lastingText(ctx, h.env)
 	if err := ctx.Err(); err != nil {
+		return err
+	}
+	for _, err := range []error{unrendered, failed} {
+		if code := api.CodeOf(err); code == api.CodeUnreachable || code == api.CodeTimeout { // there may well be such a text
+			return err
+		}
+	}
+	if err := template.RemoveCopies(string(state)); err != nil {
 		return err
 	}
 	if failed == nil && bytes.Equal(present, inPlace) {

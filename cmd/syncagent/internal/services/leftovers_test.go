@@ -64,10 +64,23 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 `, "OUT", f.top+"/{self}/out")), 0o600))
 	f.do("services", "apply", f.top+"/services.yaml", "--wait", "all")
 	awaitFiles("open", "password", "secrets", "token", "open/common", "secrets/common", "secrets/only0", "secrets/ttl0")
+	copies := func() []string { // of the values in a text
+		files, _ := filepath.Glob(b.dir + "/state/destinations/*/*.used-text")
+		return files
+	}
+	f.eventually(func() string {
+		if len(copies()) == 0 {
+			return "the template has not recorded its values"
+		}
+		return ""
+	})
 
 	editPolicy(`(?m)^group @blue b\n`, "")
 	awaitFiles("open", "password", "secrets", "open/common", "secrets/common", "secrets/only0")
 	awaitHeld(2)
+	if left := copies(); len(left) > 0 {
+		t.Errorf("the values of the template are still in %s", left)
+	}
 	b.powerOff()
 	must(t, os.WriteFile(b.dir+"/out/secrets/common", []byte("the operator's"), 0o600))
 	b.boot()

@@ -1,0 +1,35 @@
+package services
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/lease"
+	"syncagent/sync/template"
+)
+
+// An agent that restarts cannot render the text without the values. That is no reason to remove the file.
+func TestTemplateDoesNotEndWithoutTheAgent(t *testing.T) {
+	dir := newHost(t, "").dir
+	d := &Definition{Service: unit.Service{Kind: unit.Render, From: "/template", To: dir + "/out"}, Flags: map[string]string{"from-store": "true"}}
+	memory, v := template.MemoryFile(string(stateOf(d.To)), d.To), record.Version{HLC: 1 << 32, Write: record.ID{1}}
+	leases := lease.NewBook(lease.Options{Name: memory, Log: slog.Default()})
+	leases.Note(lease.Lease{Path: "/backend", Version: v, Expires: time.Now().Add(time.Hour)})
+	leases.Save()
+	must(t, os.WriteFile(memory, fmt.Appendf(nil, `{"/backend":%q}`, v), 0o600))
+	must(t, stateOf(d.To).Save(false))
+
+	h := &host{env: cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)}
+	h.env.Socket = dir + "/away.sock"
+	if err := h.retireTemplate(t.Context(), d); api.CodeOf(err) != api.CodeUnreachable {
+		t.Errorf("got %v, want an error that undoes the change", err)
+	}
+}
