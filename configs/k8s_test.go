@@ -40,6 +40,8 @@ func TestKubernetes(t *testing.T) {
 			container + ".args":                             `["agent","--config","/data/syncagent.yaml"]`,
 			container + ".readinessProbe.httpGet.port":      `7425`,
 			"$.spec.template.spec.volumes[1].hostPath.path": `"/var/lib/syncagent"`,
+			"$.spec.template.spec.containers[1].args[3]":    `"--file-mode"`,
+			"$.spec.template.spec.containers[1].args[4]":    `"0600"`,
 			"$.spec.selector.matchLabels":                   `{"app.kubernetes.io/name":"syncagent"}`,
 			"$.spec.template.metadata.labels":               `{"app.kubernetes.io/name":"syncagent"}`,
 		},

@@ -87,8 +87,8 @@ spec:
             - {name: socket, mountPath: /run/syncagent}
         - name: certs # for another prefix, copy this container and its two volumes
           image: syncagent
-          # The files belong to the user of the pods that read them, so that these can read a key with mode 0600.
-          args: [mirror, /certs, /certs, --owner, "65532", --group, "65532", --swap, directory, --state-dir, /state]
+          # The files belong to the user of the pods that read them, and no other user of the node can read a key.
+          args: [mirror, /certs, /certs, --file-mode, "0600", --owner, "65532", --group, "65532", --swap, directory, --state-dir, /state]
           env:
             - {name: SYNCAGENT_SOCKET, value: /run/syncagent/agent.sock}
           resources:
