@@ -101,6 +101,29 @@ func TestG14_OnceNeverGoesBehindItsOwnFiles(t *testing.T) {
 	b.gives("new=2 site=2", `["/p/site"]`)
 }
 
+// The source has neither name of the file, and the directory must end up with one of them.
+func TestG14_OnceLeavesOutAStoppedDeleteAfterARename(t *testing.T) {
+	t.Parallel()
+	for _, missedBy := range []string{"the directory", "the others"} {
+		t.Run(missedBy, func(t *testing.T) {
+			t.Parallel()
+			b := newOnceBench(t)
+			b.src.write(put("/p/site", "1"), put("/p/old", "1"))
+			b.gives("old=1 site=1", "")
+			others := b.shown("/p/old")
+			b.src.write(del("/p/old"), put("/p/new", "2"))
+			if missedBy == "the others" {
+				b.gives("new=2 site=1", "")
+			} else {
+				others = b.shown("/p/new")
+			}
+			b.src.write(del("/p/new"))
+			b.differs = others
+			b.gives("new=2 site=1", "/p/new")
+		})
+	}
+}
+
 func TestG14_OnceKeepsItsFilesIfNobodyAnswersAfterAStop(t *testing.T) {
 	t.Parallel()
 	b := newOnceBench(t)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
@@ -134,23 +135,46 @@ func untilKnown(shown, own Values) (wait time.Duration) {
 // notBehind returns differs, which is where other hosts differ from shown, without their versions that are older than own.
 //
 // If only they have a file, the directory has either passed its delete or has never had it. It gets the file only if it is behind
-// them elsewhere, too.
+// them elsewhere, too. Otherwise it is ahead of them, and keeps all that it has.
 func notBehind(own, differs, shown Values) Values {
 	theirs := maps.Clone(shown)
 	maps.Copy(theirs, differs)
-	onlyTheirs := func(path string) bool { return own[path].IsZero() && shown[path].IsZero() }
-	lags := len(own) == 0
-	for path, v := range theirs {
-		lags = lags || (!onlyTheirs(path) && v.Compare(own[path]) > 0)
-	}
-	next := Values{}
+	lags := isBehind(own, theirs, shown)
+	next, ahead := Values{}, false
 	for path, v := range differs {
-		if own[path].Compare(v) > 0 || (onlyTheirs(path) && !lags) {
+		passedDelete := !lags && !v.IsZero() && own[path].IsZero() && shown[path].IsZero()
+		if passedDelete || own[path].Compare(v) > 0 {
 			v = own[path]
 		}
 		next[path] = v
+		ahead = ahead || passedDelete
+	}
+	for path, v := range own {
+		if ahead && theirs[path].IsZero() {
+			next[path] = v
+		}
 	}
 	return next
+}
+
+// isBehind reports whether other hosts have certainly passed a change that own lacks.
+func isBehind(own, theirs, shown Values) bool {
+	var newest record.Version
+	for path, v := range theirs {
+		onlyTheirs := own[path].IsZero() && shown[path].IsZero()
+		if !onlyTheirs && v.Compare(own[path]) > 0 {
+			return true
+		}
+		if v.Compare(newest) > 0 {
+			newest = v
+		}
+	}
+	for path, v := range own {
+		if theirs[path].IsZero() && v.Compare(newest) < 0 { // they have passed a later write, so they had this file and have deleted it
+			return true
+		}
+	}
+	return len(own) == 0
 }
 
 // differing returns the paths at which two states differ, sorted.
