@@ -297,6 +297,26 @@ func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
 	return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
 }
 
+// Before returns the item that follows a version in History, with its value, or ErrNotFound. It does not read the rest of the history.
+func (n *Snapshot) Before(path string, v record.Version) (Item, error) {
+	var before *view.Slot
+	key := n.s.network.PathKey(path)
+	err := schema.ScanSlots(n.view, key[:], schema.SlotKey(key, v), true, func(_ []byte, s *view.Slot) (more bool, _ error) {
+		if s.Version != v && s.State != view.Void && n.may(s) {
+			s.Data = bytes.Clone(s.Data)
+			before = s
+		}
+		return before == nil, nil
+	})
+	if err != nil {
+		return Item{}, n.corrupt(path, err)
+	}
+	if before == nil {
+		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
+	}
+	return n.pastItem(path, before, true)
+}
+
 // History returns the known versions of a path, newest first: the one that is shown, those that were, and those that
 // never won. Values are included as far as they are held. Size is -1 for a version whose entry is not held. What the
 // agent may not read is left out. History fails with ErrNotFound if nothing is known of the path.

@@ -2,6 +2,7 @@ package staging
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -50,11 +51,33 @@ func (s Store) observe(item *crdtstore.Item, read func() (crdtstore.Item, error)
 		}
 		if !known || series.Content != content {
 			series, known = s.renewals.Note(item.Path, item.Version, content, item.Expires), true
+			if series.First == item.Version && s.mayRenew(&whole) {
+				series = s.renewals.Resume(item.Path, series)
+			}
 		}
 	}
 	if known {
-		item.Version, item.Renewed = series.First, series.Renewed()
+		item.Version, item.Renewed = series.First, series.MayBeRenewed()
 	}
+}
+
+// mayRenew reports whether the first item of a series may be a renewal. It is true if the store cannot tell. The item has its value.
+func (s Store) mayRenew(first *crdtstore.Item) bool {
+	n, err := s.Store.Snapshot()
+	if err != nil {
+		return true
+	}
+	defer n.Close()
+	before, err := n.Before(first.Path, first.Version)
+	switch {
+	case errors.Is(err, crdtstore.ErrNotFound):
+		return false
+	case err != nil || before.Size < 0:
+		return true
+	case !before.Expires.After(first.Version.HLC.Time()): // it had no TTL, or had expired by then
+		return false
+	}
+	return before.Deleted || renewal.ContentOf(&before) == renewal.ContentOf(first) // the bytes of an expired version are gone
 }
 
 // recallRenewals finds the renewals that came while nobody read a path, before an item ends its series. Otherwise a mirror that holds the
@@ -252,7 +275,7 @@ func (n snapshot) Version(path string, v record.Version) (crdtstore.Item, error)
 	}
 	item, err := read(path, stored)
 	if err == nil {
-		item.Version, item.Renewed = v, series.Renewed()
+		item.Version, item.Renewed = v, series.MayBeRenewed()
 	}
 	return item, err
 }

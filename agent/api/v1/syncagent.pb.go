@@ -830,7 +830,7 @@ type Entry struct {
 	// True only in a list of named paths with a check: a newer version is known, and has not arrived at this agent yet.
 	Outdated bool `protobuf:"varint,16,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// Only for requests with the header Syncagent-Files or Syncagent-Renewals: when the value was last renewed. The version is then the
-	// first one that this agent saw with this value and mode. Absent: it has not seen a renewal. See also ListRequest.changed_since.
+	// first one that this agent saw with this value and mode. Absent: it knows of no renewal. See also ListRequest.changed_since.
 	Renewed       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

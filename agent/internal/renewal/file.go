@@ -36,6 +36,7 @@ type line struct {
 	Content []byte `json:"content"`
 	Expires int64  `json:"expires"` // Unix milliseconds
 	Ended   bool   `json:"ended,omitempty"`
+	Resumes bool   `json:"resumes,omitempty"`
 }
 
 func newFile(dataDir string, log *slog.Logger) file {
@@ -43,7 +44,7 @@ func newFile(dataDir string, log *slog.Logger) file {
 }
 
 func encode(path string, s Series) []byte {
-	text, _ := json.Marshal(line{path, s.First.String(), s.Last.String(), s.Content[:], s.Expires.UnixMilli(), s.Ended}) // it has no type that can fail
+	text, _ := json.Marshal(line{path, s.First.String(), s.Last.String(), s.Content[:], s.Expires.UnixMilli(), s.Ended, s.Resumes}) // it has no type that can fail
 	return append(text, '\n')
 }
 
@@ -54,7 +55,7 @@ func decode(text []byte) (path string, s Series, ok bool) {
 	}
 	first, _, errFirst := record.ParseVersion(l.First)
 	last, _, errLast := record.ParseVersion(l.Last)
-	s = Series{First: first, Last: last, Content: record.ID(l.Content), Expires: time.UnixMilli(l.Expires).UTC(), Ended: l.Ended}
+	s = Series{First: first, Last: last, Content: record.ID(l.Content), Expires: time.UnixMilli(l.Expires).UTC(), Ended: l.Ended, Resumes: l.Resumes}
 	return l.Path, s, errFirst == nil && errLast == nil
 }
 

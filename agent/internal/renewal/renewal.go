@@ -29,6 +29,7 @@ type Series struct {
 	Content     record.ID      // see ContentOf
 	Expires     time.Time      // of Last
 	Ended       bool           // the path has shown something else since, or nothing
+	Resumes     bool           // First may itself be a renewal, of a version that no file of this host was shown
 }
 
 // Renewed returns when the last renewal was written; zero if there was none.
@@ -37,6 +38,14 @@ func (s Series) Renewed() time.Time {
 		return time.Time{}
 	}
 	return s.Last.HLC.Time()
+}
+
+// MayBeRenewed is Renewed for files, which must not take a value for one that was never renewed.
+func (s Series) MayBeRenewed() time.Time {
+	if s.Resumes {
+		return s.Last.HLC.Time()
+	}
+	return s.Renewed()
 }
 
 func (s Series) covers(v record.Version) bool {
@@ -139,6 +148,19 @@ func (t *Table) Note(path string, v record.Version, content record.ID, expires t
 	t.set(path, alone)
 	t.save(path, alone)
 	return alone
+}
+
+// Resume sets Resumes in a series that Note has returned.
+func (t *Table) Resume(path string, s Series) Series {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if newest := t.newest(path); newest.First == s.First {
+		newest.Resumes = true
+		t.set(path, newest)
+		t.save(path, newest)
+	}
+	s.Resumes = true
+	return s
 }
 
 // End records that a path shows no value with a TTL. By is what it shows: a delete, a value without a TTL, or one that has expired.

@@ -1,0 +1,42 @@
+package mirrors
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/renewal"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// Otherwise a live backend would leave the files of a new reader during an outage.
+func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
+	_, store := ownStore(t, "me / rw")
+	awaitJudged(t, store)
+	ends := time.Now().Add(time.Hour)
+	for _, op := range []crdtstore.Op{
+		{Path: "/p/backend", Value: []byte("1"), Expires: ends}, {Path: "/p/backend", Value: []byte("1"), Expires: ends.Add(time.Minute)},
+		{Path: "/p/first", Value: []byte("1"), Expires: ends},
+		{Path: "/p/rotated", Value: []byte("1"), Expires: ends}, {Path: "/p/rotated", Value: []byte("2"), Expires: ends},
+		{Path: "/p/limited", Value: []byte("1")}, {Path: "/p/limited", Value: []byte("1"), Expires: ends},
+	} {
+		write(t, store, op)
+	}
+	dir := t.TempDir()
+	for _, when := range []string{"at first", "after a restart"} {
+		files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(dir, quiet())).Files()
+		renewed := map[string]bool{}
+		_, err := Source{direct: kv.NewDirect(files)}.List(t.Context(), "/p", func(f mirror.File) error {
+			renewed[f.Path] = f.Renewed
+			return nil
+		})
+		want := map[string]bool{"/p/backend": true, "/p/first": false, "/p/rotated": false, "/p/limited": false}
+		if err != nil || !maps.Equal(renewed, want) {
+			t.Errorf("%s: %v, %v", when, renewed, err)
+		}
+	}
+}
