@@ -13,6 +13,9 @@ import (
 var causeTexts = map[string]string{
 	cause.Removals:     "too many files would be removed at once",
 	cause.Retained:     "files are no longer in the store, but nobody deleted them",
+	cause.NoRight:      "the policy no longer lets this host read the mirror's files",
+	cause.Withdrawn:    "the file of a template has values that this host may no longer read",
+	cause.Ended:        "a service has ended, and left files that this host may no longer read",
 	cause.NoRoom:       "the disk has no room for a large file of the change",
 	cause.Edited:       "the check fails if a local edit or removal is undone, so it stays",
 	cause.Stopped:      "a wave, a rollout or another host has stopped the change",
