@@ -38,8 +38,7 @@ func ClaimAt(target string) Claim {
 
 // EndClaim lets other mirrors use the directory or file of a mirror that has ended for good. Source is the prefix or value that it has
 // mirrored, and empty for a template. The mirror of a value shares its directory when it runs again, unless its files are still in
-// a generation of swap; see Single. A directory that the mirror has made and never filled is removed if it has the name of
-// the source, since a file may have been meant.
+// a generation of swap; see Single. A directory that the mirror has made and never filled is removed.
 func EndClaim(stateDir, source, target string) error {
 	journalPath := statedir.JournalPath(stateDir, filepath.Clean(target))
 	j, err := journal.Peek(fsys.OS{}, journalPath)

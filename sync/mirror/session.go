@@ -101,7 +101,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		s.dir.attach(nil, s.owner.numbers(), m.verified)
 		return s, cursor, nil
 	}
-	if s.mayBeFile() {
+	if m.o.File == "" && len(s.desired.Files) == 0 { // the names say nothing: the prefix may have a typo
 		if err := m.settings.keepAbsence(); err != nil {
 			return nil, "", err
 		}

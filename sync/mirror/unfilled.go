@@ -21,8 +21,8 @@ import (
 // a file that an application loads. If the check fails with that new directory and passes without it, the directory goes, and sessions
 // have no root until a value comes.
 
-// flagUnfilled says that the mirror has made its directory, which may have stood in the place of a file ever since. Only such a
-// directory goes with its mirror: any other may be mounted in a container, which would never see a new one.
+// flagUnfilled says that the mirror has made its directory, and has never had a file there. Such a directory goes with its mirror,
+// whatever its name: with a typo in the prefix, it stands in the place of a file.
 const flagUnfilled = ".unfilled"
 
 // flagRootless returns the flag which says that the present check has refused the empty directory.
@@ -110,7 +110,7 @@ func (s *session) noteUnfilled() error {
 	}
 	root := s.dir.root
 	takenOver := root.Header.ID == "" && !root.Made
-	s.filled = takenOver || s.j.FileCount() > 0 || !s.mayBeFile()
+	s.filled = takenOver || s.j.FileCount() > 0
 	if !s.filled && !root.Made { // an earlier session has decided
 		return nil
 	}

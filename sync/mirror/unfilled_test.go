@@ -92,9 +92,9 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 	}{
 		"restarted":    {before: (*bench).mustOnce},
 		"swap":         {before: func(b *bench) { b.opt.Swap = SwapDirectory }},
-		"push":         {func(b *bench) { b.opt.Mode = ModePush }, true},
+		"push":         {before: func(b *bench) { b.opt.Mode = ModePush }},
 		"was there":    {func(b *bench) { must(t, os.Mkdir(b.dir, 0o755)) }, true},
-		"another name": {func(b *bench) { b.dir += "q"; b.opt.Dir = b.dir }, true},
+		"another name": {before: func(b *bench) { b.dir += "q"; b.opt.Dir = b.dir }},
 		"foreign file": {func(b *bench) { b.mustOnce(); b.write("mine", "x") }, true},
 		"emptied": {func(b *bench) {
 			b.mustOnce()
@@ -115,8 +115,8 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 	}
 }
 
-// A container that has mounted the directory would never see a new one.
-func TestRestoreRemovesOnlyADirectoryInThePlaceOfAFile(t *testing.T) {
+// A container that has mounted the directory would never see a new one. But without values, it may stand in the place of a file.
+func TestRestoreRemovesOnlyADirectoryWithoutValues(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		before, meanwhile []op
@@ -127,7 +127,7 @@ func TestRestoreRemovesOnlyADirectoryInThePlaceOfAFile(t *testing.T) {
 		"refused values": {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.Check = []string{"false"} }, stays: true},
 		"swap":           {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.Swap = SwapDirectory }, stays: true},
 		"one file":       {before: []op{put("/p/a", "1")}, adjust: func(o *Options) { o.File = "a" }, stays: true},
-		"another name":   {adjust: func(o *Options) { o.Prefix = "/q" }, stays: true},
+		"a typo":         {before: []op{put("/p", "1")}, adjust: func(o *Options) { o.Prefix = "/q" }},
 		"late values":    {meanwhile: []op{put("/p/a", "1")}, stays: true},
 		"no value":       {},
 	} {

@@ -22,7 +22,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Short:   "Remove a service, and keep its files",
 		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
 Old generations of --swap directory are removed, because they may hold deleted secrets.
-An empty directory that the mirror made in place of a single file is removed, too.
+A directory that the mirror made and never filled is removed, too.
 Another mirror can then use the directory. If you create the same service again, it still knows
 which files it wrote.
 
