@@ -196,6 +196,12 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 	if err != nil {
 		return nil, nil
 	}
+	if report.GetWave().GetPartial() { // that host may have missed the news of a stop
+		report.Wave, err = g.memory.withStop(g.Store, report.GetWave(), g.fillQuestion(prefixes), func(string) bool { return true })
+		if err != nil {
+			return nil, nil
+		}
+	}
 	behind, err := waitingOf(report.GetWave().GetBehind())
 	if err != nil {
 		return nil, nil
@@ -203,9 +209,10 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(readable, p.Path) }), report
 }
 
-// answerFill answers running, for the mirrors of the same kind that work.
+// answerFill answers running, for the mirrors of the same kind that work. The answer is partial if they do not cover the prefixes.
 func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
+	var scopes []string
 	for _, w := range mirrors {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && record.Overlap(p, w.scope()) })
 		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
@@ -226,7 +233,9 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 		behind := slices.Clone(w.good.behind)
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
 		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
+		scopes = append(scopes, w.scope())
 	}
+	m.Partial = len(scopes) > 0 && slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return !record.AnyCovers(scopes, p) })
 	switch {
 	case proto.Size(m) <= maxFillBytes:
 		return m

@@ -83,14 +83,20 @@ func (m *waveMemory) noteStop(s stop, stopped bool) {
 }
 
 // withStop adds to the answer to a fill the host that has stopped a change which the store still shows, if no mirror could answer.
+// A partial answer counts as none unless it holds that change back: its silence about a path does not mean that the path has passed.
 func (m *waveMemory) withStop(store staging.Store, answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRead func(path string) bool) (*apiv1.WaveAnswer, error) {
-	if answer.GetKind() != apiv1.WaveAnswer_KIND_APART {
+	if answer.GetKind() != apiv1.WaveAnswer_KIND_APART && !answer.GetPartial() {
 		return answer, nil
 	}
+	held := map[string]bool{}
+	for _, v := range answer.GetBehind() {
+		held[v.GetPath()] = true
+	}
+	atRisk := func(path string) bool { return record.AnyCovers(q.GetPrefixes(), path) && mayRead(path) && !held[path] }
 	for _, s := range slices.Backward(m.get(ofHost).Stops) {
 		paths := slices.Collect(maps.Keys(s.Change))
 		alike := slices.Equal(s.Steps, q.GetWaves()) && s.Tests&q.GetTests()&(testsMirror|testsTemplate) != 0
-		if !alike || !slices.ContainsFunc(paths, func(p string) bool { return record.AnyCovers(q.GetPrefixes(), p) && mayRead(p) }) {
+		if !alike || !slices.ContainsFunc(paths, atRisk) {
 			continue
 		}
 		stored, err := storedAt(store, paths)
