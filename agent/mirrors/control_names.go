@@ -35,6 +35,9 @@ func (s *Set) namesakes(name string, stopped bool) ([]namesake, error) {
 	if len(all) > 0 {
 		return all, nil
 	}
+	if dir, completed := strings.CutSuffix(name, "/"); completed && dir != "" { // as a shell completes a directory
+		return s.namesakes(dir, stopped)
+	}
 	hint := "it has none at present; a mirror that runs with --once takes no commands"
 	if titles := append(s.titles(), others...); len(titles) > 0 {
 		hint = "its mirrors are " + strings.Join(titles, ", ")

@@ -175,6 +175,7 @@ func (c *carried) warnOfShielded(env *cli.Env, e *effect) {
 	}
 	if shielded.count > 0 {
 		env.Warn("--drop leaves %s unchanged that only carried `keep` lines keep%s", api.Counted(shielded.count, "path"), shielded.where())
-		env.Hint("to drop such a value, delete its `keep` line from the output of `syncagent acl show`, and apply that copy with --drop")
+		env.Hint("`syncagent history PATH` shows who wrote such a value; " +
+			"to drop it, delete its `keep` line from the output of `syncagent acl show`, and apply that copy with --drop")
 	}
 }
