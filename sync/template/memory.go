@@ -207,11 +207,14 @@ func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.V
 	return nil
 }
 
-// Accept lets the file go on without the values for which it is held, and reports whether it is held. It is rendered anew soon.
+// Accept lets the file go on without the values for which it is held, and reports whether it is held. Watch renders it again at once.
 func (s *Source) Accept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.accepted = s.last.isHeld()
+	if s.accepted {
+		s.expiring.released.Notify() // a secret must not wait for the next retry
+	}
 	return s.accepted
 }
 

@@ -296,7 +296,6 @@ func TestSourceHoldsWhatNobodyDeleted(t *testing.T) {
 			if !w.Accept() {
 				t.Error("nothing is held")
 			}
-			time.Sleep(2 * pollEvery)
 			w.expect(t, " y", 4)
 		})
 	}

@@ -120,7 +120,7 @@ func askForFile(env *cli.Env, file string) error {
 	env.Warn("%s has values that this host may no longer read, and its template needs them: a confirmation removes the whole file", printable.Text(file))
 	if !env.Stdin.IsTerminal() {
 		return cli.Usagef("will not remove the file of a template without confirmation").
-			WithHint("to keep the rest of the file, take these values out of the template; to remove it, add -y")
+			WithHint("to remove it, add -y; a template that still runs keeps the rest of its file if you take these values out of it")
 	}
 	return env.Confirm(false, "remove the file")
 }
