@@ -189,7 +189,7 @@ func (n narrowNetwork) typeOn(here string, p procedure) error {
 }
 
 func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // users have such keys
 	if err != nil {
 		t.Fatal(err)
 	}

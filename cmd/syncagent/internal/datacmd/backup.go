@@ -65,7 +65,7 @@ syncagent restore-backup restores a backup. With --dry-run, it only verifies the
 func parseRecipients(words []string) ([]age.Recipient, error) {
 	var to []age.Recipient
 	for _, w := range words {
-		r, err := age.ParseX25519Recipient(w)
+		r, err := age.ParseX25519Recipient(w) //nolint:staticcheck // users have such keys
 		if err != nil {
 			return nil, cli.Usagef("--recipient: want an age recipient, which begins with age1").
 				WithHint("age-keygen -o FILE makes an identity and prints its recipient")
