@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 const invitingText = `
@@ -190,6 +191,14 @@ func TestG7_NobodyReadsSightings(t *testing.T) {
 	tags := s.Write(testNetwork).Slots[0].Tags
 	if p.MayRead(key("web1"), tags) || p.MayWrite(key("web1"), tags) {
 		t.Error("a rule covers sightings: their entries would be asked for, and there are none")
+	}
+}
+
+func TestG7_NobodyReadsOrders(t *testing.T) {
+	p := policy(t, invitingText+"@web /.sys rw\n")
+	tags := erasure.Sign(testNetwork, private("admin"), 1, []erasure.Item{{Kind: erasure.None}})[0].Slots[0].Tags
+	if p.MayRead(key("web1"), tags) || p.MayWrite(key("web1"), tags) {
+		t.Error("a rule covers orders: their entries would be asked for, and there are none")
 	}
 }
 

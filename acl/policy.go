@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 // Policy judges. Compile makes it from the text in force. It never changes, is safe for concurrent use, and denies
@@ -105,7 +106,7 @@ func (n *node) allows(w *principal, op Op) bool {
 
 // may judges by the rules alone: whether w has op, Read or Write, at a place with these tags.
 func (p *Policy) may(w *principal, tags []record.Tag, op Op) bool {
-	if len(tags) == 0 || record.IsSighting(tags) {
+	if len(tags) == 0 || record.IsSighting(tags) || erasure.IsItem(tags) {
 		return false
 	}
 	if tags[0] != p.sys && p.root.allows(w, op) {

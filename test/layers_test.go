@@ -74,6 +74,7 @@ var below = map[string][]string{
 	"sync/wave":              {},
 	"internal":               {},
 	"internal/aged":          {"crdtstore/record"},
+	"internal/erasure":       {"crdtstore/record"},
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
 	"internal/lease":         {"crdtstore/record"},

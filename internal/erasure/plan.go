@@ -1,0 +1,28 @@
+package erasure
+
+import "syncagent/crdtstore/record"
+
+// MaxPaths is how many paths one plan may have.
+const MaxPaths = 100_000
+
+// PathPlan is what an erasure does at one path.
+type PathPlan struct {
+	Path string // empty if no entry on this host names it
+	Key  record.Tag
+
+	Items []Item // that every host has to confirm
+	New   []Item // those of them that no accepted order of a present admin implies
+
+	Versions []Authored // that the new items end and no earlier order has ended, newest first
+	Above    []Authored // allowed versions above the floor, which stay
+
+	Stays       bool // the floor is a live value
+	ForgetsMode bool // the path is deleted, and only erased versions have its mode
+	Empty       bool // no version of the path is known, so hosts also have to confirm that they hold no value there
+}
+
+// Authored is a version with its author.
+type Authored struct {
+	Version record.Version
+	Author  record.PublicKey
+}

@@ -1,0 +1,128 @@
+package erasure
+
+import (
+	"maps"
+	"slices"
+
+	"syncagent/crdtstore/record"
+)
+
+// Set is what some items say together, in whatever order they came. It never changes, and is safe for concurrent use. A nil Set is empty.
+type Set struct {
+	paths map[record.Tag]ending
+}
+
+// ending is what the items of one path say.
+type ending struct {
+	floor   record.Version   // the highest; zero: none
+	expired bool             // the floor is of that kind
+	singles []record.Version // none is below the floor
+	none    bool
+}
+
+// NewSet returns the set of some items.
+func NewSet(items []Item) *Set { return (*Set)(nil).With(items) }
+
+// With returns a set that has more items. It copies the set, so add many at once.
+func (s *Set) With(items []Item) *Set {
+	if len(items) == 0 {
+		return s
+	}
+	next := &Set{paths: map[record.Tag]ending{}}
+	if s != nil {
+		next.paths = maps.Clone(s.paths)
+	}
+	for _, i := range items {
+		if !next.Implies(i) {
+			next.paths[i.Path] = next.paths[i.Path].with(i)
+		}
+	}
+	return next
+}
+
+// with adds an item that is not implied. Other sets may share the singles, so it does not change them in place.
+func (e ending) with(i Item) ending {
+	switch i.Kind {
+	case Below, Expired:
+		e.floor, e.expired = i.Version, i.Kind == Expired
+		e.singles = slices.DeleteFunc(slices.Clone(e.singles), func(v record.Version) bool { return v.Compare(e.floor) < 0 })
+	case Single:
+		at, _ := slices.BinarySearchFunc(e.singles, i.Version, record.Version.Compare)
+		e.singles = slices.Insert(slices.Clip(e.singles), at, i.Version)
+	case None:
+		e.none = true
+	}
+	return e
+}
+
+func (s *Set) at(path record.Tag) (e ending, found bool) {
+	if s != nil {
+		e, found = s.paths[path]
+	}
+	return e, found
+}
+
+// Has reports whether a path has any item.
+func (s *Set) Has(path record.Tag) bool {
+	_, found := s.at(path)
+	return found
+}
+
+// Floor returns the highest floor of a path, or zero if it has none.
+func (s *Set) Floor(path record.Tag) (v record.Version, expired bool) {
+	e, _ := s.at(path)
+	return e.floor, e.expired
+}
+
+// Covers reports whether a version is below the floor of its path, or is a single.
+func (s *Set) Covers(path record.Tag, v record.Version) bool {
+	e, found := s.at(path)
+	if !found {
+		return false
+	}
+	_, single := slices.BinarySearchFunc(e.singles, v, record.Version.Compare)
+	return single || v.Compare(e.floor) < 0
+}
+
+// Ends reports whether the value of a version has to go: the version is covered, or is a floor that has expired.
+func (s *Set) Ends(path record.Tag, v record.Version) bool {
+	e, found := s.at(path)
+	return found && ((e.expired && v == e.floor) || s.Covers(path, v))
+}
+
+// Implies reports whether an item would add nothing to the set.
+func (s *Set) Implies(i Item) bool {
+	e, _ := s.at(i.Path)
+	switch i.Kind {
+	case Below:
+		return e.floor.Compare(i.Version) >= 0
+	case Expired:
+		return e.floor.Compare(i.Version) > 0 || (e.floor == i.Version && e.expired)
+	case Single:
+		return s.Covers(i.Path, i.Version)
+	}
+	return e.none
+}
+
+// Items returns the fewest items that make the set, sorted.
+func (s *Set) Items() (items []Item) {
+	if s == nil {
+		return nil
+	}
+	for path, e := range s.paths {
+		switch {
+		case e.expired:
+			items = append(items, Item{path, e.floor, Expired})
+		case !e.floor.IsZero():
+			items = append(items, Item{path, e.floor, Below})
+		}
+		for _, v := range e.singles {
+			items = append(items, Item{path, v, Single})
+		}
+		if e.none {
+			items = append(items, Item{Path: path, Kind: None})
+		}
+	}
+	slices.SortFunc(items, compareItems)
+	return items
+}
