@@ -38,11 +38,20 @@ func (s *Store) Conflicts(ctx context.Context, prefix string, ripe func(path str
 	if err != nil {
 		return err
 	}
-	defer n.Close()
-	if n.policy == nil {
-		return nil
+	harmless, err := n.conflicts(prefix, ripe, fn)
+	n.Close() // a rewrite stops the turns, and then waits for all views
+	if err != nil {
+		return err
 	}
-	var harmless [][]byte
+	return s.forgetLate(ctx, harmless)
+}
+
+// conflicts does the reading for Conflicts, and returns the keys of the late versions that are no conflict.
+func (n *Snapshot) conflicts(prefix string, ripe func(path string, arrived time.Time) bool,
+	fn func(c conflict.Conflict, author record.PublicKey) (more bool)) (harmless [][]byte, err error) {
+	if n.policy == nil {
+		return nil, nil
+	}
 	err = schema.ScanLate(n.view, prefix, func(p schema.LatePath) (bool, error) {
 		if !ripe(p.Path, lastArrival(p)) {
 			return true, nil
@@ -58,10 +67,7 @@ func (s *Store) Conflicts(ctx context.Context, prefix string, ripe func(path str
 		}
 		return len(harmless) < lateAtOnce, err
 	})
-	if err != nil {
-		return err
-	}
-	return s.forgetLate(ctx, harmless)
+	return harmless, err
 }
 
 // CloseConflicts forgets conflicts that have been reported.
@@ -76,7 +82,6 @@ func (s *Store) CloseConflicts(ctx context.Context, reported []conflict.Conflict
 // ExpireConflicts forgets conflicts that have been open since before some agent time.
 func (s *Store) ExpireConflicts(ctx context.Context, before time.Time) error {
 	rows := s.kv.View()
-	defer rows.Close()
 	var old [][]byte
 	err := schema.ScanLate(rows, "/", func(p schema.LatePath) (bool, error) {
 		if lastArrival(p).Before(before) {
@@ -84,6 +89,7 @@ func (s *Store) ExpireConflicts(ctx context.Context, before time.Time) error {
 		}
 		return len(old) < lateAtOnce, nil
 	})
+	rows.Close() // before the turns, as in Conflicts
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func TestFailpoints(t *testing.T) {
 	}
 	for _, name := range failpoints(t) {
 		kind, _, _ := strings.Cut(name, ".")
-		if met[name] == 0 && !slices.Contains([]string{"commit", "rebuild", "restore", "scrub", "watch"}, kind) { // only a whole agent comes by: test/e2e
+		if met[name] == 0 && !slices.Contains([]string{"commit", "rebuild", "restore", "rewrite", "scrub", "watch"}, kind) { // only a whole agent comes by: test/e2e
 			t.Errorf("no scenario comes by %s", name)
 		}
 	}

@@ -50,6 +50,7 @@ func (s *Store) awaitDamage(ctx context.Context) error {
 			return nil
 		case <-s.kv.Damaged():
 			return s.kv.Verify(ctx)
+		case <-s.purging.replaced: // the new database has other channels
 		case err := <-s.kv.FailedMerges():
 			s.alarm(alarmcode.MergeFailed, "the database could not merge its tables, and has kept the old ones: "+err.Error())
 		}

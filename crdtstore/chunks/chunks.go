@@ -134,6 +134,29 @@ func (s *Store) List() []Ref {
 	return slices.SortedFunc(maps.Keys(s.stored), Compare)
 }
 
+// Select returns the matching chunks that have a file, damaged or not: those that are pinned, those that Sweep is going to remove, and
+// those that it is not, because of KeepUnpinned or an error. match must not call the store.
+func (s *Store) Select(match func(Ref) bool) (pinned, leaving, kept []Ref) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ref := range s.stored {
+		if !match(ref) {
+			continue
+		}
+		_, idle := s.idle[ref]
+		_, swept := s.leaving[ref]
+		switch {
+		case s.pins[ref] > 0:
+			pinned = append(pinned, ref)
+		case idle || swept:
+			leaving = append(leaving, ref)
+		default:
+			kept = append(kept, ref)
+		}
+	}
+	return pinned, leaving, kept
+}
+
 // Pinned reports whether anybody needs a chunk.
 func (s *Store) Pinned(ref Ref) bool {
 	s.mu.Lock()
@@ -280,6 +303,11 @@ func (s *Store) removeIdle(ref Ref) error {
 	if again || s.pins[ref] > 0 {
 		return nil
 	}
+	_, had := s.stored[ref]
 	delete(s.stored, ref)
-	return s.files.Remove(ref)
+	err := s.files.Remove(ref)
+	if err != nil && had {
+		s.stored[ref] = false // Select still lists it
+	}
+	return err
 }

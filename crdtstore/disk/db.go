@@ -33,6 +33,9 @@ type DB struct {
 
 	merging     chan struct{} // holds an element while Reclaim or tendMergers is at work, and for good once Close has begun
 	mergersRest bool          // guarded by merging
+	prepared    bool          // PrepareClose has put that element there; only the goroutine that closes uses it
+	closing     sync.Once
+	closeErr    error // of badger, once closed is closed
 
 	commits sync.Mutex
 	last    uint64 // timestamp of the last transaction
@@ -48,6 +51,9 @@ const (
 	memtable    = 8 << 20
 	oldMemtable = 16 << 20 // of early stores, up to store version 2
 )
+
+// mergedAtOnce is how many new tables, each of one memtable, start a merge.
+const mergedAtOnce = 16
 
 // valueLogFrom is the size from which badger puts a value into its value log.
 const valueLogFrom = 1 << 20
@@ -129,8 +135,8 @@ func startBadger(g *guard, memtable int64, log *slog.Logger) (*badger.DB, error)
 		WithBypassLockGuard(true).        // Lock comes earlier, and badger's lock writes a file, which fails on a full disk
 		WithValueThreshold(valueLogFrom). // smaller values stay in the LSM tree, so one log holds nearly every row
 		WithNumCompactors(2).
-		WithBaseTableSize(1 << 20). // a merge holds up to 13 tables in memory, six times their size
-		WithNumLevelZeroTables(16). // twice badger's rows a merge into the level below, which is most of what a large store costs
+		WithBaseTableSize(1 << 20).           // a merge holds up to 13 tables in memory, six times their size
+		WithNumLevelZeroTables(mergedAtOnce). // twice badger's rows a merge into the level below, which is most of what a large store costs
 		WithNumLevelZeroTablesStall(30).
 		WithChecksumVerificationMode(options.OnBlockRead).
 		WithDetectConflicts(false). // one writer

@@ -28,3 +28,6 @@ func IsResourceError(err error) bool {
 func causedBy(err error, cause syscall.Errno) bool {
 	return errors.Is(err, cause) || strings.Contains(err.Error(), cause.Error())
 }
+
+// IsFull reports whether an error means that the disk has no space.
+func IsFull(err error) bool { return errors.Is(err, ErrFull) || isFull(err) }

@@ -32,6 +32,11 @@ func lacksInodes(dir string, files int) bool {
 // CopyFits reports whether there is space for a second copy of the DB in dir.
 func CopyFits(dir string) bool { return fitsBeside(dir, 0) }
 
+// HasRoomForCopy is CopyFits with space for the merges of the copy, which write their new tables before they remove the old ones.
+func (db *DB) HasRoomForCopy() bool {
+	return fitsBeside(db.dir, uint64(min(db.Size(), mergedAtOnce*memtable)))
+}
+
 // fitsBeside reports whether a second copy of the DB in dir leaves so many bytes free.
 func fitsBeside(dir string, reserve uint64) bool {
 	needed := reserve + 4*memtable // logs

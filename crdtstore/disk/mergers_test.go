@@ -2,12 +2,14 @@ package disk
 
 import (
 	"errors"
+	"log/slog"
 	"reflect"
 	"testing"
 	"time"
 
 	"github.com/dgraph-io/ristretto/v2/z"
 
+	"syncagent/internal/bubble"
 	"syncagent/internal/testslow"
 )
 
@@ -50,4 +52,27 @@ func TestMergersRunOnlyWhileThereIsWork(t *testing.T) {
 	if err := errors.Join(showsGeneration(db, generations), db.Close()); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestSlowMergeFailsPrepareCloseAlone holds that the DB keeps working after that, and after CancelClose.
+func TestSlowMergeFailsPrepareCloseAlone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		db, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		db.merging <- struct{}{}
+		if db.PrepareClose() {
+			t.Error("ready to close during a merge")
+		}
+		<-db.merging
+		if !db.PrepareClose() {
+			t.Fatal("not ready to close after the merge")
+		}
+		db.CancelClose()
+		checkRows(t, db, commitRows(t, db, 0, 1))
+		if err := errors.Join(db.Reclaim(t.Context()), db.Close()); err != nil {
+			t.Error(err)
+		}
+	})
 }

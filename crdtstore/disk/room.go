@@ -72,27 +72,45 @@ func (db *DB) spend(r *Rows) error {
 // mergePatience is how long Close waits for a merge of tables: badger would unmap them under it, and the process would crash.
 const mergePatience = 5 * time.Second
 
-// Close writes the logs to tables. If there is no space or inode for that, badger would wait without end, and a merge of a large store
-// takes longer than a stop may: then Close returns ErrLeftOpen, and the directory must stay locked until the process ends.
-// What was synced is safe.
-func (db *DB) Close() error {
+// PrepareClose waits for the merge that would make Close give up, and reports whether it has ended. If so, Close or CancelClose must
+// follow. The DB works as before meanwhile.
+func (db *DB) PrepareClose() bool {
+	if db.prepared {
+		return true
+	}
 	select {
 	case db.merging <- struct{}{}:
+		db.prepared = true
 	case <-time.After(mergePatience):
+	}
+	return db.prepared
+}
+
+// CancelClose undoes PrepareClose.
+func (db *DB) CancelClose() {
+	db.prepared = false
+	<-db.merging
+}
+
+// Close writes the logs to tables. If there is no space or inode for that, badger would wait without end, and a merge of a large store
+// takes longer than a stop may: then Close returns ErrLeftOpen, and the directory must stay locked until the process ends.
+// What was synced is safe. After ErrLeftOpen, Close may be called again.
+func (db *DB) Close() error {
+	if !db.PrepareClose() {
 		return fmt.Errorf("tables are being merged: %w", ErrLeftOpen)
 	}
-	db.pages.stop()
 	began := time.Now()
-	var err error
-	go func() { err = db.badger.Close(); close(db.closed) }()
+	db.closing.Do(func() {
+		db.pages.stop()
+		go func() { db.closeErr = db.badger.Close(); close(db.closed) }()
+	})
 	look := time.NewTicker(100 * time.Millisecond)
 	defer look.Stop()
 	for {
 		select {
 		case <-db.closed:
 			forgetLogs(db.dir)
-			err = errors.Join(err, db.logs.close())
-			if err != nil {
+			if err := errors.Join(db.closeErr, db.logs.close()); err != nil {
 				return fmt.Errorf("close store: %w", err)
 			}
 			return nil

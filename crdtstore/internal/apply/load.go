@@ -168,6 +168,9 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err := l.loadSegments(v); err != nil {
 		return err
 	}
+	if err := l.loadRewrite(v); err != nil {
+		return err
+	}
 	if err := l.loadUnready(v); err != nil {
 		return err
 	}

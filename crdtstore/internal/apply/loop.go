@@ -35,6 +35,7 @@ import (
 	"syncagent/internal/dirsize"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/logburst"
+	"syncagent/internal/pause"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.
@@ -115,6 +116,7 @@ type Loop struct {
 	Refusals *Refusals     // of the disk
 	Made     atomic.Int64  // bytes of own blocks; compaction resets it
 	kept     keptSet       // see Keep
+	rewrites rewrites      // see rewrite.go
 
 	shared atomic.Pointer[[]record.Tag] // see NoteLateBelow
 
@@ -228,6 +230,7 @@ func Load(c Config) (*Loop, error) {
 	}
 	l.Refusals = &Refusals{alarm: c.Alarm}
 	l.marked = make(chan struct{}, 1)
+	l.rewrites.wake = pause.NewSignal()
 	l.ahead.Store(&clockAhead{})
 	if err := l.load(); err != nil {
 		return nil, err

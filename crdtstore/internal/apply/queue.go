@@ -52,11 +52,12 @@ type queue struct {
 	answers []*Answers
 	tasks   []*Task
 	writes  []*Write
+	between []*between
 }
 
 // pending reports whether a request is waiting.
 func (q *queue) pending() bool {
-	return len(q.ingests)+len(q.answers)+len(q.tasks)+len(q.writes) > 0
+	return len(q.ingests)+len(q.answers)+len(q.tasks)+len(q.writes)+len(q.between) > 0
 }
 
 // Request is something for the loop to do: a write, an ingest, answers, or a task.
@@ -93,6 +94,9 @@ func (q *queue) fail(err error) {
 	}
 	for _, r := range q.writes {
 		r.answer(Written{Err: err})
+	}
+	for _, r := range q.between {
+		r.done <- err
 	}
 	*q = queue{}
 }

@@ -11,6 +11,9 @@ import (
 // Step makes one turn: it takes what is ready, commits all of it at once, and concludes it. An error means that the process must
 // start again: the turn is stored as a whole or not at all, and nobody was told of it.
 func (l *Loop) Step() error {
+	if err := l.runBetween(); err != nil {
+		return err
+	}
 	defer l.Clock.Begin()()
 	t := l.newTurn()
 	defer t.view.Close()

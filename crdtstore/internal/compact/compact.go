@@ -122,6 +122,11 @@ func (c *Compactor) unlock() {
 	<-c.compacting
 }
 
+// Hold waits until no measurement or compaction runs, and keeps new ones waiting until release is called.
+func (c *Compactor) Hold(ctx context.Context) (release func(), err error) {
+	return c.unlock, c.lock(ctx)
+}
+
 // ReplaceLast replaces the own chains of an agent that will not compact again, and reports whether it did. Its time is short, so it
 // makes no pauses and leaves the sweep to others.
 func (c *Compactor) ReplaceLast(ctx context.Context) (bool, error) {

@@ -2,7 +2,7 @@
 // version are upgraded. Its functions read rows from a view; package apply decides which rows to write. Segments and chunks lie in
 // files beside the rows (packages contents and chunks).
 //
-// Open may rewrite the whole store first. Everything else waits only for the rows that it reads.
+// Open may rewrite the whole store first, and a Rewritable does so while it is in use. Everything else waits only for the rows that it reads.
 package schema
 
 import (

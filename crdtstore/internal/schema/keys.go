@@ -37,6 +37,7 @@ var (
 	SyncedKey     = []byte("my") // when the store had its first complete sync after it was made, or after the agent was off
 	ReturnedKey   = []byte("mr") // optional: the date of the newest own write that came back from other agents, see MadeAfter
 	ScrubKey      = []byte("mx") // nothing: rewrite the store at the next start
+	RewriteKey    = []byte("mq") // nothing: rewrite the store while it runs, for an erasure; see Rewritable
 )
 
 // BlockPrefix begins the keys of blocks.

@@ -1,12 +1,14 @@
 package schema
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
@@ -14,7 +16,7 @@ import (
 
 // badger keeps deleted bytes in its files until it happens to rewrite them. So after entries were dropped because the right
 // to read them was withdrawn, or many large ones were moved, the next start copies all live rows into new files and removes
-// the old ones. Row mx asks for this.
+// the old ones. Row mx asks for this. An erasure cannot wait for a start: see Rewritable.
 
 const (
 	scrubNew = ".scrub-new" // rows copied so far; worth nothing until it is renamed
@@ -40,7 +42,7 @@ func Open(dir string, log *slog.Logger) (*disk.DB, error) {
 	if err == nil && asked {
 		log.Info("store is rewritten, so that its files hold nothing that was deleted")
 		fault.Point("scrub.asked")
-		err = copyRows(v, dir+scrubNew, log)
+		err = copyAtStart(v, dir+scrubNew, log)
 	}
 	v.Close()
 	if err == nil && !asked {
@@ -62,19 +64,7 @@ func Open(dir string, log *slog.Logger) (*disk.DB, error) {
 
 // finishScrub completes or undoes a rewrite that a crash cut off.
 func finishScrub(dir string) error {
-	exists := func(name string) bool {
-		_, err := os.Stat(name)
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	var err error
-	if !exists(dir) && exists(dir+scrubOld) {
-		// The new rows were complete and synced before the old ones lost their name.
-		err = os.Rename(dir+scrubNew, dir)
-		if err == nil {
-			fault.Point("scrub.new-renamed")
-			err = disk.SyncDir(filepath.Dir(dir))
-		}
-	}
+	err := nameCopy(dir)
 	if err == nil {
 		err = errors.Join(os.RemoveAll(dir+scrubNew), os.RemoveAll(dir+scrubOld))
 	}
@@ -84,49 +74,82 @@ func finishScrub(dir string) error {
 	return nil
 }
 
-// copyAtOnce is how many bytes of rows end a commit of the copy: one transaction of badger holds them.
-const copyAtOnce = 800 << 10
+// nameCopy gives the copy the name dir, if the old rows have lost it. The copy was complete and synced before that.
+func nameCopy(dir string) error {
+	if exists(dir) || !exists(dir+scrubOld) {
+		return nil
+	}
+	if err := os.Rename(dir+scrubNew, dir); err != nil {
+		return err
+	}
+	fault.Point("scrub.new-renamed")
+	return disk.SyncDir(filepath.Dir(dir))
+}
 
-// copyRows copies the live rows into a new store. The change feed is left out, since it may name paths: watches start over.
-func copyRows(v disk.View, dir string, log *slog.Logger) error {
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// IsScrubDir reports whether a directory is one that a rewrite makes and removes.
+func IsScrubDir(name string) bool {
+	return strings.HasSuffix(name, scrubNew) || strings.HasSuffix(name, scrubOld)
+}
+
+// copyAtStart copies the live rows into a new store.
+func copyAtStart(v disk.View, dir string, log *slog.Logger) error {
 	fresh, err := disk.Open(dir, DiskOptions(log))
 	if err != nil {
 		return err
 	}
-	r := disk.NewRows()
-	err = v.Scan(nil, nil, false, func(k, value []byte) (bool, error) {
-		if k[0] == 'f' || string(k) == string(ScrubKey) {
-			return true, nil
-		}
-		if k[0] == 'l' {
-			g, err := DecodeSegment(value)
-			if err != nil {
-				return false, err
-			}
-			g.Withdrawn = g.Live < g.Size // the first turns move the rest
-			value = g.Encode()
-		}
-		if string(k) == string(CountersKey) {
-			c, err := decodeCounters(value)
-			if err != nil {
-				return false, err
-			}
-			c.FeedFirst, c.FeedBytes = c.Feed+1, 0
-			value = c.Encode()
-		}
-		r.Set(k, append([]byte(nil), value...))
-		if r.Size() < copyAtOnce {
-			return true, nil
-		}
-		err := fresh.Commit(r)
-		r = disk.NewRows()
-		return true, err
-	})
-	if err == nil {
-		err = fresh.Commit(r)
-	}
+	err = copyRows(v, rowAtStart, fresh.Commit)
 	if err == nil {
 		err = fresh.Sync()
 	}
 	return errors.Join(err, fresh.Close())
+}
+
+// rowAtStart is the rowFilter of a start. The change feed is left out, since it may name paths: watches start over.
+func rowAtStart(k, value []byte) (copied []byte, keep bool, err error) {
+	switch {
+	case k[0] == 'f', string(k) == string(ScrubKey):
+		return nil, false, nil
+	case k[0] == 'l':
+		g, err := DecodeSegment(value)
+		g.Withdrawn = g.Live < g.Size // the first turns move the rest
+		return g.Encode(), true, err
+	case string(k) == string(CountersKey):
+		c, err := decodeCounters(value)
+		c.FeedFirst, c.FeedBytes = c.Feed+1, 0
+		return c.Encode(), true, err
+	}
+	return value, true, nil
+}
+
+// rowFilter returns the value that a row has in a copy, or false if the copy lacks it.
+type rowFilter func(k, value []byte) (copied []byte, keep bool, err error)
+
+// copyAtOnce is how many bytes of rows end a commit of the copy: one transaction of badger holds them.
+const copyAtOnce = 800 << 10
+
+// copyRows passes the rows of a view to commit, some at a time.
+func copyRows(v disk.View, filter rowFilter, commit func(*disk.Rows) error) error {
+	r := disk.NewRows()
+	err := v.Scan(nil, nil, false, func(k, value []byte) (bool, error) {
+		value, keep, err := filter(k, value)
+		if err != nil || !keep {
+			return true, err
+		}
+		r.Set(k, bytes.Clone(value))
+		if r.Size() < copyAtOnce {
+			return true, nil
+		}
+		err = commit(r)
+		r = disk.NewRowsFor(r.Len())
+		return true, err
+	})
+	if err != nil {
+		return err
+	}
+	return commit(r)
 }
