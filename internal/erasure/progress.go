@@ -28,12 +28,13 @@ type Obstacle struct {
 // Use is a version that a mirror runs or may return to, under the path by which the mirror knows it.
 type Use struct {
 	Path    string
-	Version record.Version // zero: unknown
+	Version record.Version
 }
 
 // Copies is what a mirror has of some paths.
 type Copies struct {
 	Uses      []Use
-	Leftovers []string // files and directories that the mirror is going to remove
-	SetAside  []string // those that only an operator removes
+	Unknown   bool     // it also has a file whose versions it cannot name
+	Leftovers []string // files and directories that may have the paths, and that the mirror is about to remove or replace
+	SetAside  []string // files that may have them, and that the mirror does not remove on its own
 }

@@ -194,6 +194,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case <-s.generations.unshareTime():
 			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(box.Wakes())+len(s.wake) == 0 })
 			goto wait
+		case <-s.generations.dropTime():
+			s.generations.dropRetired(s.dir.root.Dir)
+			goto wait
 		case <-ctx.Done():
 			return synced, ctx.Err()
 		case err := <-ended:

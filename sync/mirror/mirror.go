@@ -70,7 +70,7 @@
 // methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
-// denied.go has what a mirror does when its host may no longer read.
+// denied.go has what a mirror does when its host may no longer read, and copies.go says which versions it has, for an erasure.
 // claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value. unfilled.go
 // removes a new directory that has no values. housekeeping.go has the rule for steps that nobody has asked for.
 //
@@ -115,7 +115,7 @@
 //
 // The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
 // and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
-// outlasts a session. Other goroutines use the board, the gate, the lookout and the journal, which have their own locks.
+// outlasts a session. Other goroutines use the board, the gate, the lookout, staging and the journal, which have their own locks.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
 // change stays. A swap replaces the live generation. A turn is a host's place in the waves.
@@ -182,6 +182,7 @@ type Mirror struct {
 	board    *board
 	gate     *step.Gate
 	releases releases
+	staging  staging
 	wake     chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
 	work     stall.Timer                  // runs while Run does, except while it waits for something to do
 	madeOf   atomic.Pointer[parsedValues] // see valuesIn

@@ -97,7 +97,10 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.generations = swaps
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
-	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings}
+	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings, staging: &staging{}}
+	if use != forPreview {
+		s.placer.staging = &m.staging
+	}
 	prunes := &pruner{site: at, placer: s.placer, checker: checks}
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{

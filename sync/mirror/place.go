@@ -28,6 +28,7 @@ type placer struct {
 	settler  *settler
 	keeper   *keeper
 	settings *settingsTrial
+	staging  *staging
 
 	unjudged []string // directories that may go, see dropDirs
 }
@@ -198,6 +199,7 @@ func (pl *placer) stageAll(ctx context.Context, items []plan.Item, onTrial bool)
 // stageFiles fetches the items' contents and writes them beside their targets, durably. What the source does not have any more is
 // left out, together with all others of the same write. After an error nothing is left beside the targets.
 func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial bool) ([]staged, error) {
+	pl.staging.add(items)
 	var files []staged
 	pool := fsys.NewSyncPool(len(items))
 	gone, err := pl.fetcher.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {

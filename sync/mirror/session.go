@@ -166,6 +166,7 @@ func (m *Mirror) close(s *session) error {
 	if s.rootless {
 		return nil
 	}
+	s.placer.staging.clear()
 	s.dir.closeDirs()
 	s.dir.closeLive()
 	m.unmarked.Store(s.dir.root.Unmarked)
@@ -293,6 +294,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		s.placer.staging.clear()
 		s.series.note(&p, s.before, confirmed)
 		if more && s.isBehindAfterProbe() {
 			s.take()

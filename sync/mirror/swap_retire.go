@@ -32,6 +32,7 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.o.Log.Warn("the time of a replaced generation cannot be set", "dir", g.o.Dir, "generation", dir, "error", err)
 	}
+	g.dropDue = time.After(g.grace + time.Second)           // a file system may round the time
 	many, err := g.dir.top.UnshareFew(dir, g.mayTakeBack()) // after a rollback it is live again
 	g.warnShared(err)
 	if many {
@@ -44,6 +45,9 @@ func (g *generations) retire(dir string) {
 		}
 	}
 }
+
+// dropTime receives when it is time for dropRetired, although no pass is due.
+func (g *generations) dropTime() <-chan time.Time { return g.dropDue }
 
 // restoreGeneration moves a generation to its place again, unless it is there.
 func (g *generations) restoreGeneration(dir string) error {

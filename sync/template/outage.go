@@ -31,6 +31,7 @@ const inputsSuffix = "-text"
 type inputs struct {
 	text    record.Version
 	edition record.Version
+	used    mirror.Values          // the versions, also if no value has a lease and the rest is empty
 	known   mirror.Values          // all paths and lists that were read
 	values  map[string]listedValue // those that had a value
 	leased  []Value                // those that may have to leave it without the store
@@ -65,6 +66,13 @@ func (p *placed) offer(r *rendering) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fetched[r.file.Version] = r
+}
+
+// offered returns the rendering of a text that may be on its way into the file; nil if there is none.
+func (p *placed) offered(text record.Version) *rendering {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.fetched[text]
 }
 
 // inPlace returns the inputs of the text in the file.
@@ -131,7 +139,7 @@ func (s *Source) Placed(text record.Version) {
 // place takes a rendering for the text in the file.
 func (s *Source) place(r *rendering) {
 	p := s.placed
-	in := &inputs{text: r.file.Version, edition: r.edition}
+	in := &inputs{text: r.file.Version, edition: r.edition, used: r.Used.versions}
 	if !p.leases.IsEmpty() {
 		in.known, in.values = r.Used.values(), map[string]listedValue{}
 		for v := range r.Used.read() {
@@ -302,6 +310,7 @@ func (p *placed) read(rendered string) *inputs {
 	in.text, _, _ = record.ParseVersion(all.Text)       // the zero version is no text of the mirror
 	in.edition, _, _ = record.ParseVersion(all.Edition) // nor the edition of one
 	in.known, in.values = mirror.GoodText{MadeOf: all.Known}.Values(), map[string]listedValue{}
+	in.used = in.known
 	file, _ := readFile(rendered, MaxText) // then the sum differs
 	sum := sha256.Sum256([]byte(file.text))
 	for _, v := range listedValuesOf(all.Values) {

@@ -74,6 +74,9 @@ type Source struct {
 	tracks atomic.Bool // see TrackValues
 	work   stall.Timer // runs while Watch does, except while it waits for a change
 
+	renders atomic.Int32 // calls of render that are under way
+	started sync.Once    // see tidyCopies
+
 	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
 
 	sinceGood, sinceInPlace comparer
@@ -194,6 +197,8 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 
 // render renders the present state. Its error says that the store cannot be read; all others are part of the rendering.
 func (s *Source) render(ctx context.Context) (*rendering, error) {
+	s.renders.Add(1)
+	defer s.renders.Add(-1)
 	start := time.Now()
 	waits := !s.o.Once && !s.latest().awaitsWriter() // once for each writer
 	next, err := s.viewKeeping(ctx)
@@ -375,6 +380,7 @@ func (s *Source) RenderWithMode(ctx context.Context) (text []byte, mode uint16, 
 
 // List implements mirror.Source.
 func (s *Source) List(ctx context.Context, _ string, fn func(mirror.File) error) (cursor string, err error) {
+	s.started.Do(s.tidyCopies)
 	r, err := s.render(ctx)
 	if err != nil {
 		return "", err

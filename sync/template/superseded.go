@@ -37,12 +37,13 @@ func openSuperseded(memory string) *superseded {
 
 // update keeps the values of a good text that a rendering lacks, and forgets all others. Before is the rendering before that one.
 func (all *superseded) update(good mirror.GoodText, before, now *rendering) {
-	if good.MadeOf == "" || now.err != nil { // what a failed rendering has not read need not be gone
-		return
-	}
 	versions := good.Values().Shown()
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	if now.err != nil { // what a failed rendering has not read need not be gone
+		maps.DeleteFunc(all.values, func(path string, v listedValue) bool { return versions[path] != v.Version })
+		return
+	}
 	next := map[string]listedValue{}
 	for path, v := range versions {
 		switch v {
@@ -56,6 +57,21 @@ func (all *superseded) update(good mirror.GoodText, before, now *rendering) {
 		}
 	}
 	all.values = next
+}
+
+// reread notes what the file has by now. The Source before this one may have written it after openSuperseded.
+func (all *superseded) reread() {
+	saved := readListed(all.file)
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.saved = saved
+}
+
+// all returns the values, in no order.
+func (all *superseded) all() []listedValue {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return slices.Collect(maps.Values(all.values))
 }
 
 // offer notes that the mirror has fetched a text.

@@ -21,8 +21,8 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// dirName ends like the name of a backup, so that the directory is removed like one.
-const dirName = "-rollout" + layout.PrevDir
+// DirName ends like the name of a backup, so that the directory is removed like one.
+const DirName = "-rollout" + layout.PrevDir
 
 // Files are the displaced files of one mirror. Not safe for concurrent use.
 type Files struct {
@@ -84,7 +84,7 @@ func (f *Files) Save(from Trees, changes []plan.Item) error {
 		return nil
 	}
 	f.none = false
-	dir, err := f.State.Make(f.State.Name(dirName))
+	dir, err := f.State.Make(f.State.Name(DirName))
 	if err != nil {
 		return fmt.Errorf("save files before a rollout: %w", err)
 	}
@@ -126,7 +126,7 @@ func (f *Files) Restore(to Trees, j *journal.Journal) error {
 	if f.none {
 		return nil
 	}
-	name, needed := f.State.Name(dirName), false
+	name, needed := f.State.Name(DirName), false
 	err := f.State.With(func(state fsys.Dir) error {
 		dir, err := tree.OpenDir(state, name)
 		if errors.Is(err, fs.ErrNotExist) {

@@ -140,6 +140,39 @@ func (j *Journal) LastGood() map[string]Good {
 	return good
 }
 
+// EachVersion calls fn, as of one moment, for every version that a file has, is about to get, or gets back in a rollback. WithGood adds
+// the last good state. A zero version is a file of unknown content. Fn must not use the journal.
+func (j *Journal) EachVersion(withGood bool, fn func(path string, v Good)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	ofBase := func(path string, b plan.Base) {
+		if b.Left == nil || !b.Version.IsZero() {
+			fn(path, Good{b.Version, b.MadeOf})
+		}
+		if b.Left != nil && !b.Left.IsZero() {
+			fn(path, Good{Version: *b.Left})
+		}
+	}
+	for path, b := range j.state.base {
+		ofBase(path, b)
+	}
+	files := slices.Clone(j.state.Staged)
+	for _, u := range j.state.Undo {
+		if u.Old != nil {
+			files = append(files, *u.Old)
+		}
+	}
+	for _, f := range files {
+		b, _ := f.Base() // apply has looked at it
+		ofBase(f.Path, b)
+	}
+	for path, g := range j.state.good {
+		if withGood && !g.Version.IsZero() {
+			fn(path, g)
+		}
+	}
+}
+
 // BaseAfter returns the base of a path after its rollback; false if it has none. Left says that its file is not back.
 func (j *Journal) BaseAfter(t Undo, left bool) (b plan.Base, based bool, err error) {
 	if t.Old != nil {

@@ -11,8 +11,8 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// editsDir in the state directory has the versions that KeepEdits has set aside. Its name keeps it out of savepoints.
-const editsDir = name + "-edits"
+// EditsDir in the state directory has the versions that KeepEdits has set aside. Its name keeps it out of savepoints.
+const EditsDir = name + "-edits"
 
 // KeepEdits keeps Restore from destroying files that somebody has edited since they were kept. Written has the contents that a mirror may
 // have given each path. With inPlace an edit stays, and the earlier file is set aside. Otherwise the edit is set aside. It returns the
@@ -31,7 +31,7 @@ func (p *Point) KeepEdits(written map[string][]plan.Base, inPlace bool) (aside [
 	if err != nil {
 		return nil, err
 	}
-	below := filepath.Join(editsDir, time.Now().UTC().Format("20060102T150405.000"))
+	below := filepath.Join(EditsDir, time.Now().UTC().Format("20060102T150405.000"))
 	for _, e := range p.entries {
 		if !p.isVisible(e) {
 			continue

@@ -92,6 +92,9 @@ func open(dir string) (*Point, error) {
 // Close closes the savepoint, which stays on the disk.
 func (p *Point) Close() { p.files.Close() }
 
+// IsName reports whether an entry of a state directory is a savepoint, finished or not.
+func IsName(entry string) bool { return entry == name || entry == unfinished }
+
 // Exists reports whether a state directory has a savepoint.
 func Exists(stateDir string) bool {
 	_, err := os.Lstat(filepath.Join(stateDir, name))

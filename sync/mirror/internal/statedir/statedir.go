@@ -142,6 +142,11 @@ func HasLosers(entry string) bool {
 	return !stampOf(stamp).IsZero()
 }
 
+// IsReplaced reports whether the end of a name is that of a directory of replaced files, or of edits that have lost a conflict.
+func IsReplaced(end string) bool {
+	return strings.HasPrefix(end, replacedMiddle) || strings.HasPrefix(end, losersMiddle)
+}
+
 // NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
 func (s State) NewestReplaced() (path string) {
 	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
