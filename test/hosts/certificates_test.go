@@ -3,7 +3,6 @@ package hosts
 import (
 	"io"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -93,22 +92,6 @@ eval "$command"`
 const earlierCertificate = `echo 'server { listen 80; server_name mail.example.com; root /var/www/html; }' >/etc/nginx/conf.d/mail.conf
 systemctl reload nginx
 certbot certonly --webroot -w /var/www/html -d mail.example.com`
-
-// typedAgain returns the block of a document that begins with some words.
-func typedAgain(t *testing.T, file, begins string) string {
-	t.Helper()
-	text, err := os.ReadFile("../../" + file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range fences.FindAllStringSubmatch(string(text), -1) {
-		if strings.HasPrefix(block[2], begins) {
-			return block[2]
-		}
-	}
-	t.Fatalf("%s has no block that begins with %q", file, begins)
-	return ""
-}
 
 func TestCertificates(t *testing.T) {
 	r := network(t, 3, 3)

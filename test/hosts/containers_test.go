@@ -101,7 +101,6 @@ func TestContainersDocker(t *testing.T) {
 			begins: "docker pull", on: "web1", then: "web1: curl -sS localhost:8080 | grep -x one",
 			with: map[string]string{"docker pull": "docker inspect", "docker compose": "docker-compose"},
 		},
-		example{begins: "web1$ syncagent put"},
 	)
 	web := r.host("web1")
 	web.changeSite(localSite)

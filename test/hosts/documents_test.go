@@ -102,6 +102,31 @@ func (r *reader) readText(file, text string, examples []example) {
 	}
 }
 
+// blocksOf returns the text of all blocks of a document.
+func blocksOf(t *testing.T, file string) (blocks []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../" + file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range fences.FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, block[2])
+	}
+	return blocks
+}
+
+// typedAgain returns the block of a document that begins with some words.
+func typedAgain(t *testing.T, file, begins string) string {
+	t.Helper()
+	for _, block := range blocksOf(t, file) {
+		if strings.HasPrefix(block, begins) {
+			return block
+		}
+	}
+	t.Fatalf("%s has no block that begins with %q", file, begins)
+	return ""
+}
+
 // rules returns the example of a block with lines of a policy. web1 adds them to the policy in force.
 func rules(begins string) example {
 	return example{begins: begins, on: "web1", adapt: func(lines string) string {

@@ -21,7 +21,7 @@ const startsFromFile = "install -m 0600 syncagent.yaml /etc/syncagent/; systemct
 const setUpByJoin = "systemctl stop syncagent; rm /etc/syncagent/syncagent.yaml; syncagent join @syncagent.yaml; systemctl start syncagent"
 
 // fleetOf is network for a fleet from one file, which all hosts have in the home of root. web1 also has the admin key where commands
-// find it, in place of the flag that a reader adds to them.
+// find it, as in the guide.
 func fleetOf(t *testing.T, hosts, members int) *reader {
 	t.Helper()
 	r := network(t, hosts, 0)
@@ -40,23 +40,22 @@ func fleetOf(t *testing.T, hosts, members int) *reader {
 func TestFleet(t *testing.T) {
 	const wipe = "systemctl disable --now syncagent-mirror@web syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"
 	r := network(t, 3, 0)
+	r.run("web1", typedAgain(t, guide, "syncagent init --fleet"))
+	r.each(handOut("fleet/syncagent.yaml", "web1", "web2", "web3"), r.run)
+	for _, name := range []string{"web3", "web2", "web1"} {
+		r.run(name, startsFromFile)
+	}
+	r.host("web1").soon("syncagent put /ready yes --wait 3")
+	r.each(`web1: useradd -G syncagent ann; runuser -u ann -- syncagent get /ready; ! runuser -u ann -- cat /etc/syncagent/syncagent.yaml
+		web2: install -m 0600 syncagent.yaml /etc/syncagent/; systemctl reload syncagent
+		web2: systemctl stop syncagent
+		web1: ! syncagent put /ready again --wait all --timeout 2s
+		web2: systemctl start syncagent`, r.run)
 	r.read("docs/fleet.md",
-		example{begins: "web1$ syncagent init --fleet"},
-		example{
-			begins: "install -m 0600 syncagent.yaml", on: "web3 web2 web1", before: handOut("fleet/syncagent.yaml", "web1", "web2", "web3"),
-			then: "web1: syncagent put /ready yes --wait 3\n" +
-				"web1: useradd -G syncagent ann; runuser -u ann -- syncagent get /ready; ! runuser -u ann -- cat /etc/syncagent/syncagent.yaml\n" +
-				"web2: install -m 0600 syncagent.yaml /etc/syncagent/; systemctl reload syncagent\n" +
-				"web2: systemctl stop syncagent\n" +
-				"web1: ! syncagent put /ready again --wait all --timeout 2s\n" +
-				"web2: systemctl start syncagent",
-		},
-		example{begins: "web3$ syncagent hosts"},
 		example{
 			begins: "sed -i", on: "web1",
 			then: "web1: ! grep ^first_policy fleet/syncagent.yaml\nweb1: syncagent config check --config fleet/syncagent.yaml",
 		},
-		example{begins: "web2$ syncagent config check"},
 		example{
 			begins: "mirrors:", on: "web2",
 			before: `web2: syncagent put /conf/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,

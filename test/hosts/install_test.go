@@ -38,12 +38,6 @@ func TestInstall(t *testing.T) {
 			then: "web1: syncagent mirror /certs/web /etc/ssl/web --service web\n" +
 				"web1: syncagent put /group/a reinstalled --wait all --for triggered; grep reinstalled /srv/group/a; ! syncagent status | grep mirror-gone",
 		},
-		example{
-			begins: "syncagent join TOKEN --name app1", on: "web2", before: "web2: " + lost + "; useradd -m ann",
-			with: map[string]string{"syncagent join": "cd /home/ann; runuser -u ann -- syncagent join", "syncagent agent": "runuser -u ann -- syncagent agent"},
-			then: "web1: syncagent acl admit app1\n" +
-				"web2: cd /home/ann; runuser -u ann -- syncagent get /certs/web/a | grep kept; ls .config/syncagent/identity.key .local/state/syncagent",
-		},
 		example{begins: "make build && docker", except: "test/image runs the image"},
 		example{begins: "kubectl", except: "test/image runs the pods"},
 		example{begins: "syncagent init --fleet", except: "test/image runs the pods"},

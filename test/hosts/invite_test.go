@@ -14,7 +14,6 @@ func TestAutoscaling(t *testing.T) {
 	r.read("docs/autoscaling.md",
 		example{begins: "web1$ syncagent acl invite", then: "web1: mv /etc/syncagent/admin.key /mnt"},
 		example{begins: "syncagent join", on: "web2", before: given("web2"), then: "web2: syncagent put /ready yes --wait web1"},
-		example{begins: "#cloud-config", except: "cloud-init runs the commands of the block before"},
 		example{begins: "web1$ syncagent hosts -l"},
 	)
 	join := func(name string) {

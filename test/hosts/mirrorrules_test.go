@@ -2,7 +2,7 @@ package hosts
 
 import "strings"
 
-// The pages that docs/mirror-rules.md leads to are typed on the hosts of TestMirrors, because booting more hosts would cost more than
+// The pages with the details of mirrors are typed on the hosts of TestMirrors, because booting more hosts would cost more than
 // all their examples.
 
 // onlyMirror returns a line for example.before that makes this the only mirror in the agent of web1.
@@ -27,14 +27,11 @@ func readMirrorFiles(r *reader) {
 			before: `web1: mkdir -p www/web; echo text | tee www/{index.html,notes.txt,web/app.js,web/app.js.bak}; syncagent import www /www --wait all
 				web1: install -d -o syncagent -g syncagent /srv/www`,
 		},
-		example{begins: "mirrors:\n  - name: www", on: "web1", then: "web1: cd /srv/www; find * -type f | xargs | grep -x 'index.html web/app.js'"},
 		example{begins: "web2$ syncagent mirror /www", before: "web2: mkdir /srv/www; echo text >/srv/www/old.html"},
 		example{begins: "web1$ syncagent put /conf/motd", then: "web1: syncagent services remove motd"},
-		example{begins: "web1$ syncagent mirror /conf/limits.conf", then: "web1: test -d /srv/limits.conf"},
 		example{begins: "web1$ syncagent put /hosts/web1/role"},
 		example{begins: "web1$ syncagent put /config/app/db.key", before: onlyMirror(appMirror) + "web1: echo secret >db.key"},
 		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: cat /srv/certs/tls.{crt,key}"},
-		example{begins: "web1$ find /srv/certs"},
 	)
 }
 
@@ -44,10 +41,8 @@ func readMirrorCommands(r *reader) {
 			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{" + appMirror + "}]\ntriggers:"},
 			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
 		},
-		example{begins: "web1$ syncagent status"},
 		example{begins: "syncagent get", on: "web1", before: "web1: rm /srv/app/reloaded", then: "web1: grep app.ini /srv/app/reloaded"},
 		example{begins: "mirrors:", on: "web1"},
-		example{begins: "web1$ syncagent put", before: onlyMirror(appMirror + ", on_change: sleep 1000, timeout: 1s")},
 	)
 }
 
@@ -59,9 +54,7 @@ func readMirrorDrift(r *reader) {
 			before: onlyMirror(appMirror) + settled + "web1: echo edited >/srv/app/app.ini\n" + until("journalctl -u syncagent | grep undone"),
 			then:   "web1: grep workers=2 /srv/app/app.ini",
 		},
-		example{begins: "web1$ echo", before: onlyMirror(appMirror+", drift: report") + settled, then: "web1: grep workers=8 /srv/app/app.ini"},
 		example{begins: "mirrors:", on: "web1"},
-		example{begins: "web1$ syncagent status"},
 		example{
 			begins: "web1$ syncagent status",
 			before: onlyMirror(appMirror+`, check: "test ! -e /srv/app/plugin.ini || test -e /srv/plugin.so"`) +
@@ -72,36 +65,8 @@ func readMirrorDrift(r *reader) {
 	)
 }
 
-// readMirrorTroubles needs the check of web2 to have refused app.conf.
-func readMirrorTroubles(r *reader) {
-	r.read("docs/mirror-rules.md",
-		example{begins: "web2$ syncagent put", then: "web2: test ! -e /etc/nginx/conf.d/gzip.conf"},
-		example{
-			begins: "web1$ journalctl",
-			// The first put makes the file, which a busy host might not write within the TTL.
-			before: "web1: syncagent put /config/app/token secret" + waitOnWeb1 + "web1: syncagent put /config/app/token secret --ttl 1s\n" +
-				until("journalctl -u syncagent | grep 'was removed.*token'"),
-		},
-	)
-	r.read("docs/mirror-troubleshooting.md",
-		example{
-			begins: "web1$ syncagent rm -r", then: "web1: test -e /srv/www/index.html",
-			before: onlyMirror("name: www, prefix: /www, dir: /srv/www") + until("syncagent status | grep '/srv/www: ok, 4 files'"),
-		},
-		example{begins: "web1$ syncagent mirror confirm", then: "web1: test ! -e /srv/www/index.html"},
-		example{
-			begins: "web1$ syncagent status",
-			// A running mirror could refill the directory before the other one is there.
-			before: "web1: syncagent import www /www" + waitOnWeb1 + onlyMirror(appMirror) +
-				"web1: cd /srv; mv www www.old; install -d -o syncagent -g syncagent www; touch www/other\n" +
-				onlyMirror("name: www, prefix: /www, dir: /srv/www"),
-		},
-		example{begins: "web1$ syncagent mirror reset", then: "web1: ls /srv/www/{index.html,other}"},
-		example{begins: "web2$ syncagent status"},
-	)
-}
-
-func readWaveTroubles(r *reader) {
+func readMirrorRules(r *reader) {
+	const wwwMirror = "name: www, prefix: /www, dir: /srv/www"
 	r.run("web1", "syncagent put /config/shop/shop.ini old --wait all")
 	for name := range r.hosts {
 		r.run(name, "syncagent mirror /config/shop /srv/shop --service shop --on-change true --waves 1,all --hold 1h")
@@ -111,8 +76,25 @@ func readWaveTroubles(r *reader) {
 		name := strings.Fields(r.host("web1").soon("syncagent hosts /config/shop/shop.ini 2>/dev/null | grep -E '^web.* yes +yes'"))[0]
 		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
 	}
-	r.read("docs/waves-troubleshooting.md",
+	r.read("docs/mirror-rules.md",
+		example{
+			begins: "web1$ syncagent rm -r", then: "web1: test -e /srv/www/index.html",
+			before: onlyMirror(wwwMirror) + until("syncagent status | grep '/srv/www: ok, 4 files'"),
+		},
+		example{begins: "web1$ syncagent mirror confirm", then: "web1: test ! -e /srv/www/index.html"},
+		example{
+			begins: "web1$ syncagent mirror reset", then: "web1: ls /srv/www/{index.html,other}",
+			// A running mirror could refill the directory before the other one is there.
+			before: "web1: syncagent import www /www" + waitOnWeb1 + onlyMirror(appMirror) +
+				"web1: cd /srv; mv www www.old; install -d -o syncagent -g syncagent www; touch www/other\n" +
+				onlyMirror(wwwMirror) + until("syncagent status | grep mirror-halted"),
+		},
+		example{
+			begins: "web1$ journalctl",
+			// The first put makes the file, which a busy host might not write within the TTL.
+			before: onlyMirror(appMirror) + "web1: syncagent put /config/app/token secret" + waitOnWeb1 +
+				"web1: syncagent put /config/app/token secret --ttl 1s\n" + until("journalctl -u syncagent | grep 'was removed.*token'"),
+		},
 		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all", adapt: first},
-		example{begins: "web1$ nginx -t", before: "web1: echo 'lissten 81;' >/etc/nginx/conf.d/local.conf", then: "web1: rm -f /etc/nginx/conf.d/local.conf; nginx -t"},
 	)
 }

@@ -26,14 +26,13 @@ syncagent put /config/app/app.ini one`)
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
 		},
+	)
+	r.read("docs/checks.md",
 		example{begins: "web1$ syncagent mirror /scratch"},
 		example{ // the real mirror can take the directory afterwards
 			begins: "syncagent services remove scratch", on: "web1",
 			then: "web1: syncagent mirror /config/nginx /etc/nginx --service nginx --check 'nginx -t'; syncagent services remove nginx",
 		},
-	)
-	r.read("docs/checks.md",
-		example{begins: "web2$ syncagent put /config/nginx", then: "web2: syncagent rm /config/nginx/conf.d/shop.conf"},
 		example{begins: "web2$ syncagent put /config/lb"},
 		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 	)
@@ -41,25 +40,24 @@ syncagent put /config/app/app.ini one`)
 	readMirrorCommands(r)
 	readMirrorDrift(r)
 	r.read("docs/mirror-services.md",
-		example{begins: "web1$ syncagent mirror"},
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
 		example{
 			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
 			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
 		},
-		example{begins: "web1$ systemctl stop"},
 		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]"},
 	)
 
 	// nginx -t refuses a bad site, which stays out, and its repair goes through.
 	web := r.host("web2")
 	web.must("! syncagent put /config/nginx/conf.d/app.conf 'server { lissten 81; }' --wait web2 --for triggered")
-	readMirrorTroubles(r)
+	web.must("! syncagent put /config/nginx/conf.d/gzip.conf 'gzip_vary on;' --wait web2 --for triggered")
+	web.must("test ! -e /etc/nginx/conf.d/gzip.conf")
 	web.must(`! grep lissten /etc/nginx/conf.d/app.conf && nginx -t &&
 syncagent put /config/nginx/conf.d/app.conf 'server { listen 81; return 200 better; }' --wait web2 --for triggered`)
 	web.soon("curl -sS web2:81 | grep better") // for a moment, the old workers of nginx may still answer
 	web.must("test -e /etc/nginx/conf.d/gzip.conf")
-	readWaveTroubles(r)
+	readMirrorRules(r)
 
 	// A directory has one mirror, but single files share theirs.
 	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/mirror-other.env ] &&

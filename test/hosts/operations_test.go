@@ -2,21 +2,14 @@ package hosts
 
 import "testing"
 
-// TestOperations: two hosts write during a network partition. web2 refuses a site for nginx and goes offline, which the hosts show as the
-// page says. Then web1 gives its metrics to another host.
+// TestOperations: web2 refuses a site for nginx, which its log shows. Then web1 gives its metrics to another host.
 func TestOperations(t *testing.T) {
 	r := network(t, 2, 2)
-	r.read("docs/failures.md", example{
-		begins: "web2$ syncagent peers pause",
-		with:   map[string]string{"peers resume": "peers resume; until syncagent hosts /motd; do sleep 0.2; done"},
-		then:   "web1: syncagent history /motd | grep web1",
-	})
-	r.read("docs/operations.md", example{
-		begins: "web1$ syncagent hosts",
-		before: "web2: syncagent mirror /config/nginx /etc/nginx --service nginx --check 'nginx -t'\n" +
-			"web1: syncagent put /config/nginx/conf.d/site.conf 'server { lissten 81; }'\n" +
-			"web1: until syncagent hosts | grep mirror-incomplete; do sleep 0.2; done",
-	}, example{begins: "web2$ systemctl stop syncagent"})
+	r.run("web2", "syncagent mirror /config/nginx /etc/nginx --service nginx --check 'nginx -t'")
+	r.run("web1", "syncagent put /config/nginx/conf.d/site.conf 'server { lissten 81; }'")
+	r.host("web1").soon("syncagent hosts | grep mirror-incomplete")
+	r.read("docs/failures.md")
+	r.read("docs/operations.md", example{begins: "web2$ syncagent config check"})
 	r.read("docs/monitoring.md",
 		example{begins: "scrape_configs", except: "it is a configuration of Prometheus"},
 		example{ // journalctl succeeds even if there is no such unit

@@ -1,17 +1,20 @@
 package hosts
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestPolicy narrows the policy of a fleet of three. web4 joins with a token, web2 is retired and replaced, and then web4 and web3 are revoked.
 func TestPolicy(t *testing.T) {
 	r := fleetOf(t, 4, 3)
+	r.run("web3", "syncagent put /certs/early kept --wait all")
+	narrows := strings.NewReplacer("apply policy.txt", "apply policy.txt --keep", "\nEND", "\n@hosts /certs read\nEND")
+	r.run("web1", narrows.Replace(typedAgain(t, guide, "syncagent acl admit")))
+	r.host("web3").soon("! syncagent get /ready")
+	r.each("web3: ! syncagent put /certs/late no\nweb3: syncagent get /certs/early | grep kept\nweb2: syncagent put /certs/late yes", r.run)
 	r.read("docs/policy.md",
-		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
-		example{begins: "syncagent acl admit web1", on: "web1", before: "web3: syncagent put /certs/early kept --wait all"},
-		example{
-			begins: "syncagent acl show", on: "web1",
-			then: "web3: ! syncagent put /certs/late no\nweb3: ! syncagent get /ready\nweb3: syncagent get /certs/early | grep kept\nweb2: syncagent put /certs/late yes",
-		},
+		example{begins: "@hosts   peer", except: "the guide replaces one of these lines"},
 		example{begins: "web1$ syncagent acl can"},
 		example{begins: "syncagent-policy 1", except: "TestDocumentPolicies reads it"},
 		example{
@@ -55,22 +58,18 @@ func TestPolicy(t *testing.T) {
 				web1: for v in old new; do syncagent put /shop/banner $v --key ci.key; syncagent put /site/page $v --key ci.key; done`,
 		},
 		example{begins: "web1$ syncagent acl apply", then: "web1: ! syncagent acl can ci write /shop"},
-		example{begins: "web1$ syncagent acl show", then: "web1: syncagent acl show | grep 'for the history'"},
 		example{begins: "web1$ syncagent acl show", then: "web1: syncagent get /shop/banner | grep new"},
-		example{begins: "web1$ syncagent acl apply"},
 		example{
 			begins: "web1$ syncagent acl revert", with: map[string]string{"SERIAL": "$(awk '/^serial/ {print $2}' policy.txt)"},
 			then: "web1: syncagent acl can ci write /shop",
 		},
-		example{begins: "web1$ syncagent acl admit web2", before: "web2: " + startsFromFile},
-		example{begins: "web1$ syncagent acl revoke ci", then: "web2: syncagent get /site/page | grep new"},
+		example{begins: "web1$ syncagent acl revoke ci", before: "web2: " + startsFromFile + "\nweb1: syncagent acl admit web2 --replace -y", then: "web2: syncagent get /site/page | grep new"},
 		example{begins: "web1$ syncagent acl revoke web4", then: "web2: syncagent get /both/y && ! syncagent get /both/x"},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
 			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",
 		},
 		example{begins: "web1$ syncagent id new ci", then: "web1: syncagent acl can ci write /site && ! syncagent acl can ci read /certs"},
-		example{begins: "web1$ syncagent acl can"},
 		rules("cn:grafana"),
 	)
 }

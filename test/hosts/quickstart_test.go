@@ -31,21 +31,6 @@ func serves(host, name string) string {
 // fetched is a host as it was before the package was installed.
 const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 
-func TestReadme(t *testing.T) {
-	network(t, 2, 0).read("README.md",
-		example{begins: "make demo", except: ".ci/run calls both"},
-		example{begins: "# A network partition", except: ".ci/run compares it with the output of the demo"},
-		example{begins: "bin/syncagent playground", except: "test/e2e starts the playground"},
-		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx"},
-		example{begins: "syncagent init --fleet", on: "web1"},
-		example{
-			begins: "install -m 0600", on: "web2 web1", before: handOut("fleet/syncagent.yaml", "web1", "web2"),
-			then: "web1: syncagent put /ready yes --wait 2",
-		},
-		example{begins: "web2$ syncagent mirror", then: "web2: systemctl is-active nginx"},
-	)
-}
-
 func TestQuickStart(t *testing.T) {
 	network(t, 2, 0).read("docs/quickstart.md",
 		example{begins: "syncagent init", on: "web1", then: "web1: systemctl is-active syncagent"},
@@ -61,8 +46,7 @@ func TestQuickStart(t *testing.T) {
 			begins: "listen:", on: "web1 web2", saveAs: "/home/ann/.config/syncagent/syncagent.yaml",
 			before: "web1: " + onlyAnn + "\nweb2: " + onlyAnn,
 		},
-		example{begins: "web1$ syncagent init", adapt: asAnn},
-		example{begins: "web1$ syncagent acl show", adapt: asAnn, then: "web2: ! runuser -l ann -c 'syncagent put /app/motd no'"},
+		example{begins: "web1$ syncagent init", adapt: asAnn, then: "web2: ls /home/ann/.local/state/syncagent"},
 	)
 }
 

@@ -30,12 +30,12 @@ func TestRecovery(t *testing.T) {
 		},
 		example{begins: "web1$ syncagent token", with: confirmed, before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
 		example{
-			begins: "web2$ syncagent token --admin-key", then: "web3: syncagent get /conf/a | grep kept",
+			begins: "web2$ syncagent acl retire", then: "web2: ! syncagent acl can web1 read /conf",
 			before: "lab: for host in web2 web4; do install -D -m 600 /mnt/web1/root/etc/syncagent/admin.key /mnt/$host/root/safe/admin.key; done; cp /mnt/web1/root/var/backups/syncagent /mnt/web4/root/safe/backup\n" +
 				"web1: " + lost,
 		},
 		example{
-			begins: "web1$ install", before: "lab: cp -a /mnt/web4/root/safe /mnt/web1/root/\nweb2: " + lost + "\nweb3: " + lost,
+			begins: "web1$ install", before: "lab: cp -a /mnt/web4/root/safe /mnt/web1/root/\nweb2: " + lost,
 			then: "web2: " + startsFromFile + "\nweb2: syncagent get /conf/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
 		},
 		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /conf/a | grep kept"},

@@ -12,14 +12,11 @@ func TestRemote(t *testing.T) {
 			then: "web2: syncagent get /conf/app.ini | grep one",
 		},
 		example{
-			begins: "syncagent acl admit", on: "web1",
-			before: `web1: mv admin.key /etc/syncagent; cd /etc/syncagent; syncagent cert server --dir .; chgrp syncagent server.key; chmod 640 server.key
-				web1: cd /etc/syncagent; sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; s|^    key: ""|    key: /etc/syncagent/server.key|' syncagent.yaml
-				web1: systemctl restart syncagent`,
-		},
-		example{
 			begins: "export SYNCAGENT_SERVER", on: "web3", with: map[string]string{"export ": `export CI_KEY="$(cat ci.key)" `},
-			before: `lab: install -m 600 /mnt/web1/root/root/ci.key /mnt/web1/root/etc/syncagent/ca.crt /mnt/web3/root/root/
+			before: "web1: mv admin.key /etc/syncagent; " + servesTLS + `
+				web1: syncagent acl admit "$(syncagent id new ci --out ci.key)" --group ''
+				web1: syncagent acl show | sed '/^serial/a ci /conf rw' >policy.txt; syncagent acl apply policy.txt
+				lab: install -m 600 /mnt/web1/root/root/ci.key /mnt/web1/root/etc/syncagent/ca.crt /mnt/web3/root/root/
 				web3: mkdir conf; echo two >conf/new.ini`,
 			then: "web2: syncagent history /conf/new.ini | grep -w ci; ! syncagent get /conf/app.ini",
 		},

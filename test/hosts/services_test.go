@@ -42,7 +42,6 @@ func TestServices(t *testing.T) {
 		example{begins: "cat > services.yaml", on: "web1", before: "web1: " + strings.NewReplacer("do\n", "do ", "\\\n", "", ";\n", "; ", "\n", "; ").Replace(domains), then: all(servesBoth)},
 		example{begins: "web1$ sed -i", then: all("grep -q TIMEOUT " + settings)},
 		example{begins: "web1$ sed '0,/nginx -t", then: all("! grep wrong "+settings) + "\nweb1: syncagent hosts | grep -c ' ok ' | grep 3"},
-		example{begins: "syncagent join", except: "it is typed below, when web1 is off"},
 	)
 	t.Log("the page took", time.Since(began).Round(time.Second))
 	counts := map[string]int{}

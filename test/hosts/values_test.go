@@ -60,7 +60,6 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 func TestComingFrom(t *testing.T) {
 	r := network(t, 2, 2)
 	r.read("docs/coming-from.md",
-		example{begins: "syncagent mirror /site /srv/site --dry-run", on: "web1"},
 		example{
 			begins: "mkdir -p /etc/systemd/system/app", on: "web2", before: application("app", "env >/run/started-with") + "web1: syncagent put /app/db/host one --wait all",
 			then: "web2: grep db_host=one /run/started-with\n" +
@@ -78,7 +77,6 @@ func TestComingFrom(t *testing.T) {
 			then: "web2: readlink /srv/shop/current | grep -x releases/v42\n" +
 				"web1: syncagent put /shop/release v43 --wait all --for triggered\nweb2: readlink /srv/shop/current | grep -x releases/v43",
 		},
-		example{begins: "*/5", except: "it is what the next one replaces"},
 		example{begins: "syncagent mirror /site", on: "web1", then: "web1: syncagent services | grep /srv/site"},
 		example{begins: "api:", except: "TestSetupOfReplds in test/e2e has these settings"},
 		example{begins: "export SYNCAGENT_SERVER", except: "TestSetupOfReplds in test/e2e runs these commands"},
