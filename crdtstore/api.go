@@ -67,6 +67,7 @@ type Item struct {
 	Entry   record.ID
 	Deleted bool   // only in events and history
 	Awaited bool   // only in history, with Size -1: the value has not arrived yet, and is being fetched
+	Erased  bool   // only in history, with Size -1: an admin has erased the value
 	Value   []byte // nil unless asked for, and for a large value
 	// Chunks are those of a large value, whether or not values were asked for. Store.Content reads it.
 	Chunks []record.ID

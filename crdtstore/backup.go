@@ -291,7 +291,14 @@ func (b *backup) block(d record.Digest) error {
 	}
 	b.frame(frameBlock, block.Raw)
 	for _, w := range block.Writes {
-		if err := b.s.heldEntries(b.n.view, func() *acl.Policy { return b.n.policy }, w, b.reader, b.entry); err != nil {
+		err := b.s.heldEntries(b.n.view, func() *acl.Policy { return b.n.policy }, w, b.reader, func(v record.Version, data []byte) error {
+			erased, err := b.n.isErased(w.Slots[v.Index].PathKey(), v) // a version that lingers is shown, so the backup needs it
+			if err != nil || erased {
+				return err
+			}
+			return b.entry(v, data)
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,7 @@ func (s *Store) ServeChunk(reader record.PublicKey, w record.ChunkWant) record.A
 	v := s.kv.View()
 	defer v.Close()
 	sl, err := contents.LoadSlot(s.chunks, v, w.PathKey, w.Version)
-	if err != nil || sl == nil || !slices.Contains(sl.Chunks, w.Chunk) {
+	if err != nil || sl == nil || !slices.Contains(sl.Chunks, w.Chunk) || s.loop.Erasures().Ends(w.PathKey, w.Version) {
 		return record.Answer{}
 	}
 	if !s.Policy().MayRead(reader, s.network.Tags(sl.Path)) {

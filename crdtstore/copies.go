@@ -86,7 +86,7 @@ func countOwn(slots []*view.Slot, r *view.Rules) (count int) {
 
 // intactCopy reports whether a slot counts, and this host could send its entry to others. If so, the slot is loaded.
 func (n *Snapshot) intactCopy(s *view.Slot) (bool, error) {
-	if !s.Intact() || !n.policy.Allowed(s.Author, s.Tags, s.Version) {
+	if !s.Intact() || s.Covered() || !n.policy.Allowed(s.Author, s.Tags, s.Version) {
 		return false, nil
 	}
 	err := s.Load(n.read)

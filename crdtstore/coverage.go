@@ -117,7 +117,7 @@ func (n *Snapshot) coverage(reader record.PublicKey, only awaited) (*Coverage, a
 		return true, nil
 	})
 	if err == nil {
-		err = schema.ScanSlots(n.view, nil, nil, true, scan.add)
+		err = n.scanSlots(nil, nil, true, scan.add)
 	}
 	if err != nil {
 		return nil, nil, err

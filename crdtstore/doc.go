@@ -76,9 +76,15 @@
 // and gives them up if none has them.
 // No row lists them: a start finds them in one pass over the slots (loadslots.go).
 //
+// # Erasure
+//
+// An admin's order ends the history of some paths. A turn accepts it (apply/orders.go), and from then on turns and readers take a
+// covered slot for void, unless its path still shows it (schema/orders.go). The eraser asks the mirrors and drops the entries (eraser.go,
+// apply/erase.go), and a purge takes their bytes off the disk (purge.go).
+//
 // # Guarantees
 //
-// G1 to G7, G10, G12 and G15 of ARCHITECTURE.md. A write that returned survives a power cut. The view is a function of
+// G1 to G7, G10, G12, G15 and G16 of ARCHITECTURE.md. A write that returned survives a power cut. The view is a function of
 // blocks, policy and time. Every value that is read is checked against its hash.
 //
 // # What may block

@@ -149,7 +149,7 @@ type gapCounter struct {
 // scan counts the gaps among the paths whose keys begin with some bytes.
 func (c *gapCounter) scan(ctx context.Context, paths []byte) error {
 	var decided, lost record.Tag
-	return schema.ScanSlots(c.n.view, paths, nil, true, func(_ []byte, s *view.Slot) (more bool, err error) {
+	return c.n.scanSlots(paths, nil, true, func(_ []byte, s *view.Slot) (more bool, err error) {
 		if s.PathKey() == decided || !c.covers(s.Tags) { // the highest slot of a path comes first
 			return true, ctx.Err()
 		}

@@ -12,7 +12,7 @@ import (
 // Holds reports whether the write that the version names is here, ready and on disk: its block is stored, and all its
 // entries that this agent may read, except those that a later one replaced. The path key is that of the version's slot.
 func (n *Snapshot) Holds(k record.Tag, v record.Version) (bool, error) {
-	s, err := schema.ReadSlot(n.view, k, v)
+	s, err := n.readSlot(k, v)
 	if err != nil || s == nil {
 		return false, err
 	}
@@ -100,7 +100,7 @@ func (h *holding) orNewer(w record.Want) (held bool, err error) {
 func (h *holding) keeps(s *view.Slot) (bool, error) {
 	p := h.policy
 	mayKeep := s.Own || p.MayRead(h.s.self, s.Tags)
-	if !mayKeep || !s.Intact() || !p.Allowed(s.Author, s.Tags, s.Version) {
+	if !mayKeep || !s.Intact() || h.erasures.Covers(s.PathKey(), s.Version) || !p.Allowed(s.Author, s.Tags, s.Version) {
 		return false, nil
 	}
 	if s.Chunked || s.State == view.Stub { // the row says enough of all others

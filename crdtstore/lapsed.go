@@ -35,7 +35,7 @@ func (n *Snapshot) voidnessOf(k record.Tag, v record.Version) (voidness, error) 
 		return distrusted, nil
 	}
 	found, rules := lapsed, n.rules()
-	err = schema.ScanSlots(n.view, k[:], nil, true, func(_ []byte, later *view.Slot) (bool, error) {
+	err = n.scanSlots(k[:], nil, true, func(_ []byte, later *view.Slot) (bool, error) {
 		if later.State != view.Void && rules.Due(later.Version) && rules.Allowed(later) {
 			found = lapsedAndReplaced
 		}
@@ -57,8 +57,8 @@ func (n *Snapshot) Lapsed(path string, v record.Version) (bool, error) {
 	return void == lapsed, err
 }
 
-// VersionForFiles is Version for a mirror that restores its last good state. It also reads a void version that is not Revoked. An agent
-// holds only entries that were allowed when they came.
+// VersionForFiles is Version for a mirror that restores its last good state. It also reads a void version that is not Revoked, and an erased
+// one that is spared. An agent holds only entries that were allowed when they came.
 func (n *Snapshot) VersionForFiles(path string, v record.Version) (Item, error) {
 	item, missing := n.Version(path, v)
 	if !errors.Is(missing, ErrNotFound) || !n.policy.MayReadPath(n.s.self, path) {
@@ -69,14 +69,11 @@ func (n *Snapshot) VersionForFiles(path string, v record.Version) (Item, error) 
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}
-	if void != lapsedAndReplaced {
-		return Item{}, missing
-	}
-	s, err := schema.NeedSlot(n.view, k, v)
+	s, err := schema.ReadSlot(n.view, k, v)
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}
-	if s.State == view.Void || !s.Holds() {
+	if void.forcesOut() || s == nil || !s.Holds() || !n.policy.MayRead(n.s.self, s.Tags) {
 		return Item{}, missing
 	}
 	return intact(n.itemOf(path, s, true))

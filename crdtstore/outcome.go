@@ -36,6 +36,9 @@ func (n *Snapshot) Outcome(path string, v record.Version, reads bool) (Outcome, 
 		}
 		return OutcomeWithdrawn, nil
 	}
+	if !v.IsZero() && n.erasures.Covers(k, v) && !void.forcesOut() {
+		return n.outcomeOfCovered(path, v)
+	}
 	if void != lapsedAndReplaced { // whose successor may not have arrived
 		holds, err := n.Holds(k, v)
 		if err != nil || holds {
@@ -49,6 +52,26 @@ func (n *Snapshot) Outcome(path string, v record.Version, reads bool) (Outcome, 
 	case v.IsZero():
 		return n.outcomeOfAny(k, shown)
 	case shown.Compare(v) >= 0: // v may be lost for good
+		return OutcomeReplaced, nil
+	}
+	return OutcomePending, nil
+}
+
+// outcomeOfCovered is Outcome for a version that an order covers. A mirror keeps its file for as long as the store would keep the value.
+func (n *Snapshot) outcomeOfCovered(path string, v record.Version) (Outcome, error) {
+	shown, _, err := n.Shown(path)
+	if err != nil {
+		return OutcomePending, err
+	}
+	if shown.Compare(v) >= 0 {
+		return OutcomeReplaced, nil
+	}
+	slots, err := n.slots(n.s.network.PathKey(path))
+	if err != nil {
+		return OutcomePending, err
+	}
+	lingering := view.LingeringOf(v, n.s.network.Tags(path), slots, n.erasures, n.rules(), n.policy.Revoked)
+	if lingering == view.NoLonger || (lingering == view.UntilSynced && !n.judge && n.s.syncedAt() != 0) {
 		return OutcomeReplaced, nil
 	}
 	return OutcomePending, nil

@@ -63,7 +63,7 @@ func (n *Snapshot) heldValues(w *record.Write, allowed bool) (values []Item, err
 	id, policy := w.ID(), n.s.Policy()
 	for i := range w.Slots {
 		v := record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
-		sl, err := schema.ReadSlot(n.view, w.Slots[i].PathKey(), v)
+		sl, err := n.readSlot(w.Slots[i].PathKey(), v)
 		if err != nil {
 			return nil, err
 		}

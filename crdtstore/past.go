@@ -69,11 +69,14 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 // mayHaveHadValue reports whether a path of which only deletes count may have had a value before the first of them. It need not: a
 // delete can be written without a look at the path.
 func (n *Snapshot) mayHaveHadValue(path record.Tag, first record.Version) (bool, error) {
+	if floor, _ := n.erasures.Floor(path); !floor.IsZero() {
+		return true, nil
+	}
 	slots, err := n.slots(path)
 	if err != nil {
 		return false, err
 	}
-	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return s.State == view.Void })
+	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return !s.InHistory() })
 	if slices.ContainsFunc(slots, func(s *view.Slot) bool { return s.Version.Compare(first) < 0 }) {
 		return true, nil // its author has lost the right
 	}
@@ -120,7 +123,13 @@ func (n *Snapshot) findAt(l *listed, moment past) error {
 	if err != nil {
 		return err
 	}
-	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return s.State == view.Void })
+	// A compaction leaves no trace of erased versions, however young they are. Without them the path would seem not to have existed.
+	floor, _ := n.erasures.Floor(l.key)
+	if (l.then == nil && !floor.IsZero()) || (l.then != nil && l.then.Erased) {
+		l.gone = true
+		return nil
+	}
+	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return !s.InHistory() })
 	first := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) })
 	if first < 0 {
 		first = len(slots)
@@ -157,7 +166,7 @@ func (n *Snapshot) findThen(l *listed, oldEnough func(record.Version) bool) ([]*
 		return nil, n.corrupt(l.path, err)
 	}
 	l.then = nil
-	then := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) && s.State != view.Void && n.may(s) })
+	then := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) && s.InHistory() && n.may(s) })
 	if then >= 0 {
 		l.then = slots[then]
 	}
@@ -172,7 +181,7 @@ func (n *Snapshot) findThen(l *listed, oldEnough func(record.Version) bool) ([]*
 // pastItem is itemOf for any version of a path. Its Size is -1 if the entry is not held.
 func (n *Snapshot) pastItem(path string, s *view.Slot, value bool) (Item, error) {
 	if s != nil && !s.Holds() {
-		return Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1}, nil
+		return Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1, Erased: s.Erased}, nil
 	}
 	return n.itemOf(path, s, value)
 }

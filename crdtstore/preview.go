@@ -223,7 +223,7 @@ func (n *Snapshot) eachPath(ctx context.Context, fn func([]*view.Slot) error) er
 		slots = nil
 		return err
 	}
-	err := schema.ScanSlots(n.view, nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
+	err := n.scanSlots(nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
 		if len(slots) > 0 && slots[0].PathKey() != s.PathKey() {
 			if err := errors.Join(ctx.Err(), flush()); err != nil {
 				return false, err

@@ -12,6 +12,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 // Snapshot is one state of the view: everything read through it belongs together. It must be closed soon, since it
@@ -22,6 +23,7 @@ type Snapshot struct {
 	counters schema.Counters
 	reported uint64 // number of the change feed up to which watches may report: that of counters, or the one before
 	policy   *acl.Policy
+	erasures *erasure.Set
 	judge    bool // the rows are being judged again, after a change of policy or a reset of the clock: do not rely on them
 	synced   bool // what it shows is known to survive a power cut
 	settled  bool // nothing was missing when it was taken
@@ -38,6 +40,7 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	// The view comes before the policy, so that no row is judged by an older one than its own.
 	v := s.kv.View()
 	n := &Snapshot{s: s, view: v, now: s.clock.Milli(), settled: settled && s.settled(), unsynced: unsynced}
+	n.erasures = s.loop.Erasures() // after the view, so that it explains every slot that an erasure has made void
 	f := s.loop.InForce()
 	if f != nil {
 		n.policy = f.Policy
@@ -146,12 +149,49 @@ func (n *Snapshot) viewRules(failed *error) *view.Rules {
 // slots reads all slots of a path, highest first.
 func (n *Snapshot) slots(k record.Tag) ([]*view.Slot, error) {
 	var slots []*view.Slot
-	err := schema.ScanSlots(n.view, k[:], nil, true, func(_ []byte, s *view.Slot) (bool, error) {
+	err := n.scanSlots(k[:], nil, true, func(_ []byte, s *view.Slot) (bool, error) {
 		s.Data = bytes.Clone(s.Data)
 		slots = append(slots, s)
 		return true, nil
 	})
 	return slots, err
+}
+
+// scanSlots is schema.ScanSlots for readers: an erased slot is void at once, although its row may say so only later.
+func (n *Snapshot) scanSlots(paths, start []byte, down bool, fn func(key []byte, s *view.Slot) (more bool, err error)) error {
+	if n.erasures == nil {
+		return schema.ScanSlots(n.view, paths, start, down, fn)
+	}
+	erased := n.lookupOf(n.erasures)
+	return schema.ScanSlots(n.view, paths, start, down, func(key []byte, s *view.Slot) (bool, error) {
+		if err := hideErased(&erased, s); err != nil {
+			return false, err
+		}
+		return fn(key, s)
+	})
+}
+
+// readSlot is the same for schema.ReadSlot.
+func (n *Snapshot) readSlot(k record.Tag, v record.Version) (*view.Slot, error) {
+	s, err := schema.ReadSlot(n.view, k, v)
+	if err != nil || s == nil || !n.erasures.Covers(k, v) {
+		return s, err
+	}
+	erased := n.lookupOf(n.erasures)
+	return s, hideErased(&erased, s)
+}
+
+func (n *Snapshot) lookupOf(items *erasure.Set) schema.ErasureLookup {
+	return schema.ErasureLookup{Items: items, View: n.view, Read: contents.Reader(n.s.chunks, n.view)}
+}
+
+func hideErased(erased *schema.ErasureLookup, s *view.Slot) error {
+	err := erased.Note(s)
+	if s.Erased {
+		s.Drop()
+		s.State = view.Void
+	}
+	return err
 }
 
 // rules returns what the view depends on, without readiness.
@@ -287,7 +327,7 @@ func (n *Snapshot) rows(prefix string, fn func(path string, shown schema.Shown) 
 
 // Version reads one version of a path, shown or not. It fails with ErrNotFound if this agent does not hold it, or may not read it.
 func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
-	s, err := schema.ReadSlot(n.view, n.s.network.PathKey(path), v)
+	s, err := n.readSlot(n.s.network.PathKey(path), v)
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}
@@ -301,8 +341,8 @@ func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
 func (n *Snapshot) Before(path string, v record.Version) (Item, error) {
 	var before *view.Slot
 	key := n.s.network.PathKey(path)
-	err := schema.ScanSlots(n.view, key[:], schema.SlotKey(key, v), true, func(_ []byte, s *view.Slot) (more bool, _ error) {
-		if s.Version != v && s.State != view.Void && n.may(s) {
+	err := n.scanSlots(key[:], schema.SlotKey(key, v), true, func(_ []byte, s *view.Slot) (more bool, _ error) {
+		if s.Version != v && s.InHistory() && n.may(s) {
 			s.Data = bytes.Clone(s.Data)
 			before = s
 		}
@@ -327,14 +367,14 @@ func (n *Snapshot) History(path string, values bool) ([]Item, error) {
 	}
 	var items []Item
 	for _, s := range slots {
-		if s.State == view.Void || !n.may(s) {
+		if !s.InHistory() || !n.may(s) {
 			continue
 		}
 		item, err := n.pastItem(path, s, values)
 		if err != nil {
 			return nil, err
 		}
-		item.Awaited = !s.Holds() && n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
+		item.Awaited = !s.Holds() && !s.Erased && n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
 		items = append(items, item)
 	}
 	if len(items) == 0 {

@@ -318,7 +318,7 @@ func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
 	if i.Path != "" && !w.wanted(i.Path) {
 		return Event{}, false, nil
 	}
-	s, err := schema.ReadSlot(n.view, i.Key, i.Version)
+	s, err := n.readSlot(i.Key, i.Version)
 	if err != nil {
 		return Event{}, false, err
 	}

@@ -83,6 +83,8 @@ func (s *Store) HLCFor(paths []string) (record.HLC, error) {
 		if top := view.Highest(slots, n.rules()); top != nil {
 			hlc = max(hlc, top.Version.HLC.Next())
 		}
+		floor, _ := n.erasures.Floor(s.network.PathKey(path))
+		hlc = max(hlc, floor.HLC.Next())
 	}
 	return hlc, nil
 }

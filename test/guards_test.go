@@ -125,7 +125,7 @@ var guards = []guard{
 		"TestG7_AttacksByAsking", "by_ID,_as_a_member"},
 	{"right to entries that go along", `if !policy().MayRead(reader, w.Slots[i].Tags) {`, `if false {`,
 		"TestG7_AttacksByAsking", "by_sync"},
-	{"no byte of what is not for us", `if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
+	{"no byte of what is not for us", `if !s.Own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
 		"TestG7_BlindAgentHoldsNoByte", ""},
 
 	// What a client brings.
@@ -133,7 +133,7 @@ var guards = []guard{
 		"TestG6_AttacksByClients", "another_entry"},
 	{"rights of a client", `if !t.policy.MayWrite(w.Author, w.Slots[i].Tags) || !t.policy.Allowed(w.Author, w.Slots[i].Tags, version) {`, `if false {`,
 		"TestG6_AttacksByClients", "outside_of_the_author"},
-	{"a client's write wins", `if top != nil && top.Version.Compare(version) > 0 && !past {`, `if top != nil && false && !past {`,
+	{"a client's write wins", `top != nil && top.Version.Compare(version) > 0 && !past`, `top != nil && false && !past`,
 		"TestG6_AttacksByClients", "older_than_what_is_shown"},
 	{"a client's write is not ahead", `if !rules.Due(version) {`, `if false {`,
 		"TestG6_AttacksByClients", "from_far_ahead"},

@@ -25,10 +25,12 @@ func at(hlc record.HLC) record.Version {
 func TestItemHasItsBytes(t *testing.T) {
 	slot := Item{path, at(0x1122334455667788), Expired}.slot(network)
 	detail, _ := hex.DecodeString("1122334455667788" + "0102" + "02" + "0000000000")
+	notPath, _ := hex.DecodeString("cfcecdcccbcac9c8c7c69e9d9c9b9a99")
 	write := record.ID{0xee}
 	sum := sha256.Sum256(slices.Concat(path[:], detail, write[:]))
 	want := []record.Tag{
-		network.TagOf("/.sys"), record.Tag([]byte("erasure item v1\n")), path, record.Tag(detail), record.Tag(append([]byte("gone"), sum[:12]...)),
+		network.TagOf("/.sys"), record.Tag([]byte("erasure item v1\n")), record.Tag(notPath), record.Tag(detail),
+		record.Tag(append([]byte("gone"), sum[:12]...)),
 	}
 	if slot.Entry != write || !slices.Equal(slot.Tags, want) {
 		t.Errorf("got %x, want %x", slot, want)

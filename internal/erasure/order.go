@@ -76,7 +76,8 @@ func ParseItems(b []byte) ([]Item, error) {
 // An order is a write with the signature of an admin key, and each of its slots is an item. Agents that do not know orders take the
 // block, and see paths that they may not read. The slot has the write ID of the item's version in place of an entry ID, and five tags:
 //
-//	tags   = tag("/.sys") "erasure item v1\n" pathkey detail place
+//	tags   = tag("/.sys") "erasure item v1\n" path detail place
+//	path   = the path key with all bits inverted, so that no rule for that path covers the slot on such an agent
 //	detail = hlc(u64) index(u16) kind(u8) zero[5]
 //	place  = "gone", the first 12 bytes of SHA-256(pathkey detail write)
 //
@@ -104,7 +105,14 @@ func (i Item) slot(network record.NetworkID) record.Slot {
 	sum := sha256.Sum256(slices.Concat(i.Path[:], detail[:], i.Version.Write[:]))
 	copy(place[:], placePrefix)
 	copy(place[len(placePrefix):], sum[:])
-	return record.Slot{Entry: i.Version.Write, Tags: []record.Tag{network.TagOf("/.sys"), itemTag, i.Path, detail, place}}
+	return record.Slot{Entry: i.Version.Write, Tags: []record.Tag{network.TagOf("/.sys"), itemTag, inverted(i.Path), detail, place}}
+}
+
+func inverted(t record.Tag) record.Tag {
+	for i := range t {
+		t[i] = ^t[i]
+	}
+	return t
 }
 
 // ItemOf returns the item in a slot, if it has a valid one.
@@ -113,7 +121,7 @@ func ItemOf(network record.NetworkID, slot record.Slot) (Item, bool) {
 		return Item{}, false
 	}
 	detail := slot.Tags[3]
-	i := Item{Path: slot.Tags[2], Kind: Kind(detail[10])}
+	i := Item{Path: inverted(slot.Tags[2]), Kind: Kind(detail[10])}
 	i.Version = record.Version{HLC: record.HLC(binary.BigEndian.Uint64(detail[:])), Write: slot.Entry, Index: binary.BigEndian.Uint16(detail[8:])}
 	if !i.valid() || !slices.Equal(i.slot(network).Tags, slot.Tags) {
 		return Item{}, false

@@ -32,27 +32,31 @@ func (s *Set) With(items []Item) *Set {
 	if s != nil {
 		next.paths = maps.Clone(s.paths)
 	}
+	singles := map[record.Tag][]record.Version{} // the new ones; it has every path that changes
 	for _, i := range items {
-		if !next.Implies(i) {
-			next.paths[i.Path] = next.paths[i.Path].with(i)
+		if next.Implies(i) {
+			continue
 		}
+		e, added := next.paths[i.Path], singles[i.Path]
+		switch i.Kind {
+		case Below, Expired:
+			e.floor, e.expired = i.Version, i.Kind == Expired
+		case Single:
+			added = append(added, i.Version)
+		case None:
+			e.none = true
+		}
+		next.paths[i.Path], singles[i.Path] = e, added
+	}
+	for path, added := range singles {
+		e := next.paths[path]
+		all := slices.Concat(e.singles, added) // a copy, since other sets share the singles
+		all = slices.DeleteFunc(all, func(v record.Version) bool { return v.Compare(e.floor) < 0 })
+		slices.SortFunc(all, record.Version.Compare)
+		e.singles = slices.Compact(all)
+		next.paths[path] = e
 	}
 	return next
-}
-
-// with adds an item that is not implied. Other sets may share the singles, so it does not change them in place.
-func (e ending) with(i Item) ending {
-	switch i.Kind {
-	case Below, Expired:
-		e.floor, e.expired = i.Version, i.Kind == Expired
-		e.singles = slices.DeleteFunc(slices.Clone(e.singles), func(v record.Version) bool { return v.Compare(e.floor) < 0 })
-	case Single:
-		at, _ := slices.BinarySearchFunc(e.singles, i.Version, record.Version.Compare)
-		e.singles = slices.Insert(slices.Clip(e.singles), at, i.Version)
-	case None:
-		e.none = true
-	}
-	return e
 }
 
 func (s *Set) at(path record.Tag) (e ending, found bool) {

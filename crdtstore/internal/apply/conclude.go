@@ -22,6 +22,7 @@ func (t *Turn) conclude(ended ended) error {
 	if t.then != nil {
 		t.then()
 	}
+	t.publishErasures()
 	l.reported.Store(l.counters.Feed)
 	l.Chains.Update(t.changes)
 	l.stats.Store(l.newStats())

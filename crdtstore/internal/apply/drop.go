@@ -60,6 +60,9 @@ func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, 
 	if err := t.repeatOwn(b, published); err != nil {
 		return false, err
 	}
+	if err := t.repeatOrders(b, published); err != nil {
+		return false, err
+	}
 	var slots []*view.Slot
 	gone := make(map[record.ID]bool)
 	for _, w := range b.Writes {
@@ -122,6 +125,7 @@ func (t *Turn) dropSlot(s *view.Slot) error {
 	if record.IsSighting(s.Tags) {
 		t.loop.sightings = nil
 	}
+	t.loop.countOrderSlot(s, -1)
 	if t.withheld(s) && t.counted(key) {
 		t.loop.counters.Withheld--
 	}

@@ -50,6 +50,10 @@ func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
 	if err := l.CatchUp(); err != nil {
 		return err
 	}
+	l.Add(NewTask(func(t *Turn) error { t.acceptOrders(); return nil }))
+	if err := l.CatchUp(); err != nil {
+		return err
+	}
 	l.Wants.GiveUpAll(l.unready) // after the writes are shown, which ends the wants for the versions below them
 	return l.CatchUp()
 }

@@ -226,7 +226,7 @@ func (t *Turn) beginChainWith(admission *record.Write) (err error) {
 	if err := t.EndChain(); err != nil {
 		return err
 	}
-	l.firstBlock, err = t.publishSightings(admission, t.heartbeat(record.Runs))
+	l.firstBlock, err = t.publishWithoutEntries(admission, t.heartbeat(record.Runs))
 	l.firstBlockAt = t.now
 	return err
 }
@@ -293,7 +293,7 @@ func (t *Turn) storedAdmission(g acl.Guest) (found *record.Write, err error) {
 
 // PublishHeartbeat publishes that this host lives, and whether its agent stops.
 func (t *Turn) PublishHeartbeat(p record.Pulse) error {
-	_, err := t.publishSightings(t.heartbeat(p))
+	_, err := t.publishWithoutEntries(t.heartbeat(p))
 	return err
 }
 
@@ -308,8 +308,8 @@ func (t *Turn) heartbeat(p record.Pulse) *record.Write {
 	return sign.Write(l.Network)
 }
 
-// publishSightings makes a block of sightings.
-func (t *Turn) publishSightings(writes ...*record.Write) ([]byte, error) {
+// publishWithoutEntries makes a block of sightings, or of an order.
+func (t *Turn) publishWithoutEntries(writes ...*record.Write) ([]byte, error) {
 	b, err := t.MakeBlock(writes)
 	if err != nil {
 		return nil, err

@@ -174,6 +174,9 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err := l.loadUnready(v); err != nil {
 		return err
 	}
+	if err := l.loadOrders(v); err != nil {
+		return err
+	}
 	if err := l.loadSlots(); err != nil {
 		return err
 	}
@@ -185,7 +188,7 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	}
 	return v.Scan([]byte{'t'}, nil, false, func(k, _ []byte) (bool, error) {
 		if len(k) == 25 {
-			l.wake = int64(binary.BigEndian.Uint64(k[1:]))
+			l.wakeAt(int64(binary.BigEndian.Uint64(k[1:])))
 		}
 		return false, nil
 	})

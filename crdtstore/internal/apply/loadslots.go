@@ -66,6 +66,13 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 		c.key = s.PathKey()
 	}
 	l.known.add(c.key)
+	l.countOrderSlot(s, 1)
+	if err := c.turn.erased.Note(s); err != nil {
+		return false, err
+	}
+	if s.State != view.Void && c.turn.erased.Items.Ends(c.key, s.Version) && (s.Covered() || hasValueToExpire(s)) {
+		l.Open.add([]record.Tag{c.key}) // also what a rebuild or an earlier release has brought back
+	}
 	if s.Chunked || s.State == view.Stub {
 		if err := c.turn.load(s); err != nil {
 			return false, err

@@ -10,6 +10,9 @@ import (
 // maxBundle is how many bytes of writes fit into one bundle: a block without its links, signature and frame.
 const maxBundle = record.MaxBlock - record.MaxLinks*44 - 1024
 
+// errErasedPast refuses a value of the past below a floor. It is no ErrPrecondition, because a second attempt would fail too.
+var errErasedPast = fmt.Errorf("write into a history that was erased: %w", ErrDenied)
+
 // localWrite is a request that was taken into the turn.
 type localWrite struct {
 	req     *Write
@@ -17,9 +20,8 @@ type localWrite struct {
 	version record.Version
 }
 
-// put judges a local write and takes its slots. Rights and preconditions are those of this moment, after the requests
-// before it in the turn. A refused request changes nothing.
-func (t *Turn) put(req *Write) error {
+// mayPublish returns why this agent takes no local writes at present.
+func (t *Turn) mayPublish() error {
 	if t.policy == nil {
 		return ErrNoPolicy
 	}
@@ -28,6 +30,15 @@ func (t *Turn) put(req *Write) error {
 	}
 	if reason := t.loop.ClockRefusal(); reason != "" {
 		return fmt.Errorf("%w: %s", ErrClock, reason)
+	}
+	return nil
+}
+
+// put judges a local write and takes its slots. Rights and preconditions are those of this moment, after the requests
+// before it in the turn. A refused request changes nothing.
+func (t *Turn) put(req *Write) error {
+	if err := t.mayPublish(); err != nil {
+		return err
 	}
 	if req.relay != nil {
 		return t.relay(req)
@@ -48,6 +59,8 @@ func (t *Turn) put(req *Write) error {
 		if top != nil {
 			hlc = max(hlc, top.Version.HLC.Next())
 		}
+		floor, _ := t.erased.Items.Floor(p.key) // its slot may not be here
+		hlc = max(hlc, floor.HLC.Next())
 		if err := t.precondition(op, p, rules); err != nil {
 			return err
 		}
@@ -64,6 +77,9 @@ func (t *Turn) put(req *Write) error {
 	w := &record.Write{Author: t.loop.Self, HLC: hlc, Slots: make([]record.Slot, len(req.made))}
 	for i := range req.made {
 		w.Slots[i] = req.made[i].slot
+	}
+	if past && t.erased.Items.Covers(paths[0].key, record.Version{HLC: hlc, Write: w.ID()}) {
+		return errErasedPast
 	}
 	if past { // without a signature, a write older than its chain counts as published before: its value would not be sent
 		w.Sign(t.loop.Key, t.loop.Network)

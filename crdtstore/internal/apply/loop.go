@@ -33,6 +33,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/dirsize"
+	"syncagent/internal/erasure"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/logburst"
 	"syncagent/internal/pause"
@@ -114,6 +115,7 @@ type Loop struct {
 	Chains   chain.Shared  // as of the last turn that is concluded
 	Wants    *missing.List // what to ask other agents for
 	Refusals *Refusals     // of the disk
+	Open     *OpenPaths    // that an erasure has not finished
 	Made     atomic.Int64  // bytes of own blocks; compaction resets it
 	kept     keptSet       // see Keep
 	rewrites rewrites      // see rewrite.go
@@ -166,6 +168,8 @@ type memory struct {
 
 	withdrawn withdrawals // values that wait for a reader's confirmation
 
+	orders orders // to erase
+
 	unreadable map[record.Tag]unreadable // shown values that have lost a chunk or their entry
 	lostAlarm  string                    // the message of the alarm about them
 
@@ -199,6 +203,7 @@ type published struct {
 	force          atomic.Pointer[InForce]
 	sharedPolicies atomic.Pointer[policies.Set] // once they are committed
 	stats          atomic.Pointer[Stats]
+	erasures       atomic.Pointer[erasure.Set]
 	showsReplaced  atomic.Bool // something may be shown that its maker no longer publishes
 	ahead          atomic.Pointer[clockAhead]
 	clockRefusal   atomic.Pointer[string]
@@ -219,7 +224,8 @@ const (
 // Load reads a store, or makes one. After an error the caller still has to close the rows.
 func Load(c Config) (*Loop, error) {
 	l := &Loop{
-		Config: c, Self: c.As, Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
+		Config: c, Self: c.As, Wants: missing.New(c.Chunks.Has), Open: newOpenPaths(),
+		inbox: make(chan Request, 256), stopped: make(chan struct{}),
 		memory: memory{
 			lost:  lostPaths{reported: make(map[record.Tag]record.Version), alarmed: make(map[record.Tag]string)},
 			known: pathSet{}, written: pathSet{}, unreadable: make(map[record.Tag]unreadable),

@@ -164,9 +164,12 @@ func (t *Turn) slot(key record.Tag, v record.Version) (*pathState, *view.Slot, e
 // maxDelete is more than the bytes of any entry that is a delete.
 const maxDelete = 2 * record.MaxPath
 
-// describe notes what an inline entry says. An entry in a segment is read only when it is shown, has chunks, or would be dropped unless
-// it is a delete.
+// describe notes whether a slot is erased, and what an inline entry says. An entry in a segment is read only when it is shown, has chunks,
+// or would be dropped unless it is a delete.
 func (t *Turn) describe(s *view.Slot) error {
+	if err := t.erased.Note(s); err != nil {
+		return err
+	}
 	if s.State == view.Elsewhere && !s.Chunked && (s.At.Size > maxDelete || !t.withheld(s)) {
 		return nil
 	}

@@ -61,6 +61,9 @@ func (t *Turn) takePolicy(p *acl.Signed) error {
 	l.policies, t.refusal = set, l.refusePolicy(set, change.Refused)
 	if change.HandedOver {
 		l.Log.Info("the network was handed over", "admins", acl.JoinKeys(set.Admins().Keys(), ","))
+		if err := l.findOrders(t.view); err != nil {
+			return err
+		}
 	}
 	if change.Store == nil {
 		return nil
@@ -105,6 +108,7 @@ func (t *Turn) putInForce(p *acl.Policy, stay bool) {
 
 // newPolicy reports that another policy is in force, or that there are new texts for others.
 func (l *Loop) newPolicy() {
+	l.Open.Changed.Notify()
 	if l.Callbacks.OnPolicy != nil {
 		l.Callbacks.OnPolicy()
 	}

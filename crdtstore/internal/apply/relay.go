@@ -45,7 +45,11 @@ func (t *Turn) relay(req *Write) error {
 			}
 		}
 		past := req.ops != nil && req.ops[i].Past && req.ops[i].IfVersion != nil
-		if top != nil && top.Version.Compare(version) > 0 && !past {
+		erased := t.erased.Items.Ends(p.key, version)
+		if erased && past {
+			return errErasedPast
+		}
+		if erased || (top != nil && top.Version.Compare(version) > 0 && !past) {
 			return fmt.Errorf("%w: this agent knows a newer version of a path of the write; %w", ErrPrecondition, ErrSignAgain)
 		}
 		paths[i] = p
@@ -66,8 +70,8 @@ func (t *Turn) repeat(req *Write, version record.Version) error {
 		if err != nil {
 			return err
 		}
-		if s == nil || s.Has() || !t.policy.Allowed(s.Author, s.Tags, v) {
-			continue // not kept, since it is no longer allowed
+		if s == nil || s.Has() || !t.policy.Allowed(s.Author, s.Tags, v) || t.erased.Items.Ends(p.key, v) {
+			continue // not kept, since it is no longer allowed, or erased
 		}
 		s.Own, p.dirty = true, true
 		if err := t.hold(s, req.made[i].Entry, req.made[i].bytes, false); err != nil {

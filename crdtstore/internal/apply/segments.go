@@ -158,6 +158,7 @@ func (t *Turn) dropEntry(s *view.Slot) error {
 	if withdrawn {
 		t.rows.Set(schema.ScrubKey, nil)
 	}
+	t.noteErasedBytes(s)
 	err := errors.Join(t.free(s, withdrawn), t.forgetHidden(s))
 	t.release(s)
 	s.Drop()

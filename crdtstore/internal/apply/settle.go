@@ -157,7 +157,7 @@ func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
 		}
 	}
 	switch {
-	case r.Holds(s) || s.State == view.Void, !r.Reads(s), !r.Allowed(s):
+	case r.Holds(s) || s.IsVoid(), !r.Reads(s), !r.Allowed(s):
 		return true, nil
 	case p.showsLater(v):
 		return true, nil
@@ -223,6 +223,7 @@ func (t *Turn) finishPath(p *pathState) error {
 	if err != nil {
 		return err
 	}
+	t.noteReplaced(p, before)
 	if err := t.keepHistory(p, before.Version); err != nil {
 		return err
 	}
@@ -297,6 +298,7 @@ func (t *Turn) expire(s *view.Slot) error {
 	if err := t.free(s, false); err != nil {
 		return err
 	}
+	t.noteErasedBytes(s)
 	s.State, s.Data, s.Changed = view.Stub, c.Stub(), true
 	t.release(s)
 	return nil

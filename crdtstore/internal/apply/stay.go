@@ -18,6 +18,7 @@ import (
 //
 //   - A slot whose entry is held for the history stays. A stub stays only above such a slot: this agent may take another version
 //     for the first of a run than its author does, and would keep that block for as long as the run lasts.
+//   - An erased slot stays for as long as its history would have lasted, which then still says who wrote when.
 //   - The highest slot of a path stays as long as there is a lower one, which would be shown or fetched in its place.
 //   - A value that is still shown is an orphan. Normally it was deleted while this agent was away, and the delete is forgotten. It
 //     is reported, and goes after a week. It stays for good if a change of the policy explains why it is not repeated.
@@ -40,7 +41,7 @@ func (t *Turn) standingOf(s *view.Slot, gone map[record.ID]bool) (at standing, e
 		case t.rows.Changes(k): // dropped in this turn
 			return true, nil
 		case order > 0:
-			allowed := rules.Allowed(other)
+			allowed := rules.Allowed(other) && !t.erased.Items.Covers(key, other.Version)
 			at.voided = at.voided || !allowed
 			return !allowed || !rules.Due(other.Version), nil
 		case order == 0:
@@ -55,6 +56,10 @@ func (t *Turn) standingOf(s *view.Slot, gone map[record.ID]bool) (at standing, e
 
 // stay reports whether this agent still needs a slot of a replaced block. gone has the writes that go with the block.
 func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caughtUp int64) (bool, error) {
+	came := t.chains.Marks[chain.Of(b)].Came
+	if err := t.erased.Note(s); err != nil || s.Erased {
+		return s.Has() || t.now-came < t.loop.History.Milliseconds(), err
+	}
 	at, err := t.standingOf(s, gone)
 	switch {
 	case err != nil:
@@ -75,7 +80,6 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 	if t.withheld(s) { // withdrawn: it has its own time limit, and no alarm may name it
 		return true, nil
 	}
-	came := t.chains.Marks[chain.Of(b)].Came
 	switch {
 	case caughtUp < came: // a newer version may be on its way
 	case at.voided || t.policy.Revoked(b.Origin) || t.now-came < showOrphansFor.Milliseconds():
@@ -110,14 +114,23 @@ func (t *Turn) void(orphan *view.Slot) error {
 		if s.Version.Compare(orphan.Version) > 0 || s.State == view.Void {
 			continue
 		}
-		if s.Has() {
-			if err := t.dropEntry(s); err != nil {
-				return err
-			}
+		if err := t.voidSlot(p, s); err != nil {
+			return err
 		}
-		s.State, s.Changed = view.Void, true
 	}
 	p.dirty = true
+	return nil
+}
+
+// voidSlot drops the entry of a slot, and has no host asked for it again.
+func (t *Turn) voidSlot(p *pathState, s *view.Slot) error {
+	if s.Has() {
+		if err := t.dropEntry(s); err != nil {
+			return err
+		}
+	}
+	s.State, s.Changed, p.dirty = view.Void, true, true
+	t.size += pathCost(p)
 	return nil
 }
 

@@ -21,6 +21,9 @@ func (l *Loop) Step() error {
 	if err != nil {
 		return err
 	}
+	if !l.Filling { // the restored store has to show what the backup says first
+		t.acceptOrders()
+	}
 	fault.Point("turn.collected")
 	if err := t.finishAndStore(); err != nil {
 		return err
@@ -134,7 +137,8 @@ func (l *Loop) newStats() *Stats {
 	st := &Stats{
 		Entries: int64(l.counters.Entries), ViewDigest: l.counters.ViewDigest,
 		Blocks: int64(l.counters.Blocks), Parked: l.parked.Len(), Withdrawn: l.withdrawn.paths,
-		Judging: l.counters.Judging() || l.segments.withdrawn || l.segments.purging, Withheld: int64(l.counters.Withheld), Unready: l.unready.Len(), Incarnation: l.incarnation,
+		Judging: l.counters.Judging() || l.segments.withdrawn || l.segments.purging, Unready: l.unready.Len(), Incarnation: l.incarnation,
+		Withheld: max(int64(l.counters.Withheld)-l.orders.withheld, 0),
 	}
 	if p := l.Policy(); p != nil {
 		st.Serial, st.PolicyHash = p.Serial(), p.Hash()

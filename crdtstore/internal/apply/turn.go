@@ -16,6 +16,7 @@ import (
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/erasure"
 )
 
 // Bounds of one turn. A transaction of badger holds about 1.2 MB with our settings. The largest block makes twice as
@@ -64,16 +65,23 @@ type Turn struct {
 	madeAfter int64    // see schema.MadeAfter; 0: not read yet
 	overtaken chain.ID // the running chain, if a mark of another store replaces it in this turn
 
+	erased   schema.ErasureLookup    // by the items that were accepted before this turn
+	accepted []erasure.Item          // new items
+	looked   map[record.Tag]OpenPath // what Erase has found
+	replaced []record.Tag            // paths that no longer show a covered version
+
 	refusal error  // what the caller of a task is told; the turn stands
 	then    func() // to be done once the turn is durable, before others learn of it; nil: nothing
 }
 
 func (l *Loop) newTurn() *Turn {
-	return &Turn{
+	t := &Turn{
 		loop: l, view: l.DB.View(), now: l.Clock.Milli(), policy: l.Policy(), before: l.counters,
 		paths: make(map[record.Tag]*pathState, l.lastPaths), blind: make(map[record.Tag][]*view.Slot), chains: l.last,
 		fresh: make(map[record.Digest]*record.Block), rows: disk.NewRowsFor(l.lastRows), segments: make(map[uint64]bool),
 	}
+	t.erased = schema.ErasureLookup{Items: l.Erasures(), View: t.view, Read: t.read}
+	return t
 }
 
 func (t *Turn) rules() *view.Rules {
@@ -279,13 +287,21 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 		}
 		t.noteUnknownAuthor(w.Author, w.Slots[i].Tags)
 	}
+	if erasure.IsItem(w.Slots[0].Tags) {
+		t.loop.noteOrder(w, id)
+	}
 	t.bulk = t.isBulk(w, entries)
 	defer func() { t.bulk = false }()
 	lacks := -1 // the last slot that is waited for
 	for i := range w.Slots {
 		v := record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
-		s := &view.Slot{Version: v, Author: w.Author, Tags: w.Slots[i].Tags, Entry: w.Slots[i].Entry, Own: own, Changed: true}
-		if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {
+		s := &view.Slot{Version: v, Author: w.Author, Tags: w.Slots[i].Tags, Entry: w.Slots[i].Entry, Changed: true}
+		s.Own = own && !erasure.IsItem(s.Tags) // an item has no entry to keep
+		t.loop.countOrderSlot(s, 1)
+		if t.erased.Items.Covers(s.PathKey(), v) { // no byte of it is stored, so no member can cause a rewrite
+			s.State, s.Erased = view.Void, true
+		}
+		if !s.Own && !t.policy.MayRead(t.loop.Self, s.Tags) {
 			if err := t.replaceWritten(s); err != nil {
 				return err
 			}
@@ -307,6 +323,9 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 			return err
 		}
 		p.insert(s)
+		if s.Erased {
+			continue
+		}
 		if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 			// Its entry is not stored; a later policy can make it a want, as when the admission of its author follows.
 			if err := t.noteLate(p, s); err != nil {
@@ -389,6 +408,9 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	if e == nil {
 		return fmt.Errorf("%w: not the entry that the slot names", record.ErrFormat)
 	}
+	if !isStub && e.Expires != 0 && !s.Covered() && t.erased.Items.Ends(p.key, s.Version) { // an expired floor
+		return t.deliver(p, s, &record.Received{Raw: e.Stub()})
+	}
 	tooSoon := s.EndedTooSoon(t.now)
 	if tooSoon && isStub {
 		return nil
@@ -397,6 +419,7 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	s.Changed = true
 	shown := tooSoon || s.State == view.Lost
 	if s.State == view.Lost {
+		t.noteErasedBytes(s)
 		if err := t.free(s, false); err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 // replaceWritten loads the path of a new slot that this agent may not read, if the slot may replace an entry of its own. The history of
 // that entry counts from now, like that of a version that was shown.
 func (t *Turn) replaceWritten(s *view.Slot) error {
-	if !t.loop.written.has(s.PathKey()) || !t.policy.Allowed(s.Author, s.Tags, s.Version) {
+	if s.Erased || !t.loop.written.has(s.PathKey()) || !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 		return nil
 	}
 	rules := t.rules()

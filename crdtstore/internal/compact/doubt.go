@@ -33,6 +33,9 @@ func (c *Compactor) CaughtUp(at time.Time) {
 // Synced reports whether there was a complete sync since the start, and since agent time last jumped.
 func (c *Compactor) Synced() bool { return c.caughtUp() != 0 }
 
+// SyncedAt returns the agent time at which the last complete sync began, or 0 if Synced is false.
+func (c *Compactor) SyncedAt() int64 { return c.caughtUp() }
+
 // caughtUp returns the agent time at which the last complete sync began, or 0 if there was none since agent time last jumped.
 func (c *Compactor) caughtUp() int64 {
 	jumps := c.loop.Clock.Jumps()

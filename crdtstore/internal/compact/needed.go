@@ -8,6 +8,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 // rules returns the present time and policy. One pass judges all its windows by the same rules.
@@ -67,6 +68,7 @@ func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func
 	var lone record.Version   // of an old delete, if the path has shown no other slot yet
 	replaced := false         // by an allowed and due slot above
 	var newer record.Sighting // the heartbeat above the present slot
+	items := c.loop.Erasures()
 	// The highest slot of a path comes first.
 	return schema.ScanSlots(v, nil, nil, true, func(_ []byte, sl *view.Slot) (bool, error) {
 		if err := alive(); err != nil {
@@ -92,10 +94,16 @@ func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func
 			replaced = replaced || heartbeat && r.Due(version)
 			return true, nil
 		}
+		if erasure.IsItem(sl.Tags) { // an order counts for ever, also if a writer has put its place below a prefix of its own
+			w.set(version.Write, true)
+			return true, nil
+		}
 		if !sl.Has() && replaced {
 			return true, nil
 		}
-		if first && r.Now-version.HLC.Milli() > c.loop.Deletes.Milliseconds() && sl.Has() {
+		// A host that returns after years shows an erased value until it gets the floor or a later version.
+		forgettable := first && !items.Has(key)
+		if forgettable && r.Now-version.HLC.Milli() > c.loop.Deletes.Milliseconds() && sl.Has() {
 			// A damaged entry stays unknown, and so counts as a value.
 			if err := sl.Load(contents.Reader(c.loop.Chunks, v)); err != nil && !errors.Is(err, disk.ErrCorrupt) {
 				return false, err
@@ -106,7 +114,7 @@ func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func
 			}
 		}
 		w.set(version.Write, true)
-		replaced = replaced || r.Due(version) && r.Allowed(sl)
+		replaced = replaced || (r.Due(version) && r.Allowed(sl) && !items.Covers(key, version))
 		return true, nil
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 // standing says what vouches for a write. Its slots alone do not: they may be rows that were deleted long ago, together with the
@@ -54,7 +55,8 @@ func (m *mender) addSlots(v disk.View) error {
 
 func (m *mender) addSlotsOf(v disk.View, w *record.Write, id record.ID, own bool) error {
 	for i, slot := range w.Slots {
-		s := &view.Slot{Version: record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}, Author: w.Author, Tags: slot.Tags, Entry: slot.Entry, Own: own}
+		s := &view.Slot{Version: record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}, Author: w.Author, Tags: slot.Tags, Entry: slot.Entry}
+		s.Own = own && !erasure.IsItem(s.Tags)
 		row, there, err := v.Get(schema.SlotKey(s.PathKey(), s.Version))
 		if err != nil {
 			return err
@@ -62,7 +64,7 @@ func (m *mender) addSlotsOf(v disk.View, w *record.Write, id record.ID, own bool
 		if _, bad := view.Decode(s.PathKey(), s.Version, row); there && bad == nil {
 			continue
 		}
-		if record.IsSighting(s.Tags) { // it has no entry
+		if record.IsSighting(s.Tags) || erasure.IsItem(s.Tags) { // it has no entry
 			err = m.setSlot(s)
 		} else {
 			err = m.need(s)

@@ -56,7 +56,7 @@ func (r *Rules) Holds(s *Slot) bool {
 
 // Shows reports whether a slot can be shown. A path shows the highest such slot.
 func (r *Rules) Shows(s *Slot) bool {
-	return r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
+	return !s.Erased && r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
 }
 
 // keepsVoidUntil returns the agent time up to which entries stay that are not allowed: an admin may want them back.
@@ -101,6 +101,9 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	authors := make(map[record.PublicKey]bool)
 	replaced := false // an allowed and due slot above is held
 	for i, s := range slots {
+		if s.Erased { // only the eraser drops its entry
+			continue
+		}
 		reads := r.Reads(s)
 		if s.Has() && !reads && !s.Own && !s.isTombstone() { // the right to read was withdrawn
 			if replaced || !s.Intact() || !r.Allowed(s) {
@@ -144,7 +147,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
 			out.Expires(s, r.Now)
-			if s.Partial && !s.Over(r.Now) || s.LacksEntry(r.Now) {
+			if (s.Partial && !s.Over(r.Now) && !s.Lingers) || s.LacksEntry(r.Now) {
 				out.Wants = append(out.Wants, s)
 			}
 		case out.Shown == nil && r.Holds(s):
@@ -227,7 +230,7 @@ func JudgeAlike(a, b *acl.Policy, self record.PublicKey, s *Slot) bool {
 // has expired keeps its mode.
 func LastMode(slots []*Slot, r *Rules, read Reader) (mode uint16, known bool, err error) {
 	for _, s := range slots {
-		if !s.Has() || s.State == Lost || !r.Due(s.Version) || !r.Allowed(s) {
+		if !s.Has() || s.State == Lost || s.Erased || !r.Due(s.Version) || !r.Allowed(s) {
 			continue
 		}
 		switch err := s.Load(read); {

@@ -48,7 +48,7 @@ func HeldBelow(slots []*Slot, i int, r *Rules) *Slot { return nearestHeld(slots,
 func nearestHeld(slots []*Slot, from, step int, r *Rules) *Slot {
 	for i := from + step; i >= 0 && i < len(slots); i += step {
 		switch s := slots[i]; {
-		case s.State == Void:
+		case s.IsVoid():
 		case s.Author != slots[from].Author || !r.Allowed(s):
 			return nil
 		case s.Has():

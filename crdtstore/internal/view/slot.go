@@ -59,6 +59,10 @@ type Slot struct {
 	// only before the entry is dropped. 0: not known.
 	Hidden int64
 
+	// An accepted order covers the slot if one of these is set; no row says so. It lingers for as long as its path shows it. Otherwise it is
+	// erased, and counts as void although its entry may still be here.
+	Lingers, Erased bool
+
 	Changed bool // the row must be written at the end of the turn
 	Partial bool // a chunk is not here at present; no row says so, the turn finds it out
 	Damaged bool // the entry could not be read in this turn; no row says so
@@ -87,8 +91,17 @@ func (s *Slot) EndedTooSoon(ms int64) bool { return s.State == Stub && !s.Over(m
 
 // LacksEntry reports whether it is worth asking for the entry at time ms.
 func (s *Slot) LacksEntry(ms int64) bool {
-	return s.State == Absent || s.State == Lost || s.EndedTooSoon(ms)
+	return !s.Covered() && (s.State == Absent || s.State == Lost || s.EndedTooSoon(ms))
 }
+
+// Covered reports whether an accepted order covers the slot. Nothing of it is sent, taken or waited for.
+func (s *Slot) Covered() bool { return s.Lingers || s.Erased }
+
+// IsVoid reports whether no policy can make a path show the slot.
+func (s *Slot) IsVoid() bool { return s.State == Void || s.Erased }
+
+// InHistory reports whether the slot is a version of its path, as an erased one remains.
+func (s *Slot) InHistory() bool { return s.State != Void || s.Erased }
 
 // Visible reports whether a path that shows this slot has a value at time ms.
 func (s *Slot) Visible(ms int64) bool {

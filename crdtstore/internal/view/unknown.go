@@ -28,7 +28,7 @@ func (r Reason) String() string {
 
 // Decides reports whether a slot decides what its path holds, unless a higher one does. A version that no host has decides nothing.
 func (r *Rules) Decides(s *Slot) bool {
-	if s.State == Void || !r.Due(s.Version) || !r.Allowed(s) {
+	if s.IsVoid() || !r.Due(s.Version) || !r.Allowed(s) {
 		return false
 	}
 	return s.Holds() || r.Unobtainable == nil || !r.Unobtainable(s)

@@ -8,7 +8,7 @@ func (r *Rules) WrittenOnly(s *Slot) bool { return s.Own && s.Has() && !r.Reads(
 // Replaces reports whether a higher slot replaces one that this agent may not read, once it is due. The agent never gets the higher
 // entry, so the tags have to show that both have one path: anybody can put a path key below a prefix of their own.
 func (r *Rules) Replaces(higher, s *Slot) bool {
-	return higher.State != Void && slices.Equal(higher.Tags, s.Tags) && r.Allowed(higher)
+	return !higher.IsVoid() && slices.Equal(higher.Tags, s.Tags) && r.Allowed(higher)
 }
 
 // successor returns the lowest due slot that replaces s, or nil. higher has the slots above s, in descending order.
