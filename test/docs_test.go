@@ -58,6 +58,41 @@ func TestDocumentLinks(t *testing.T) {
 	}
 }
 
+// TestPrintedLinks holds that the pages which a release names in its messages, units and installed files still have the answer, or a
+// link to it. People read these after an upgrade too, in their configuration or from a host that runs the earlier release.
+func TestPrintedLinks(t *testing.T) {
+	answers := map[string][]string{
+		"README.md":            {"](docs/guide.md"},
+		"docs/alarms.md":       {"](operations.md#respond-to-an-alarm)"},
+		"docs/backends.md":     {"# Register a backend\n", "safeLs"},
+		"docs/certificates.md": {"acme-hook", "/certs/web"},
+		"docs/containers.md":   {"# Check a change in a container\n", "docker kill", "podman restart", "fsGroup"},
+		"docs/fleet.md":        {"# Deliver files\n", "network_token", "#renew-the-invitation)", "#retire-or-revoke-the-invitation)"},
+		"docs/install.md":      {"configs/Dockerfile", "syncagent-token"},
+		"docs/joining.md":      {"# Renew the invitation\n", "# Retire or revoke the invitation\n"},
+		"docs/mirror-files.md": {"swap: directory"},
+		"docs/mirrors.md":      {"#update-several-files-atomically)"},
+		"docs/monitoring.md":   {"alerts.yml"},
+		"docs/oncall.md":       {"# A host is stolen\n"},
+		"docs/operations.md":   {"| how urgent |"},
+		"docs/policy.md":       {"# Revoke a host\n"},
+		"docs/recovery.md":     {"# No host has a value\n", "store.damaged-", "# One identity runs twice\n", "separate network"},
+		"docs/reference.md":    {"# Configuration\n"},
+		"docs/remote.md":       {"github-actions.yml"},
+		"docs/rollouts.md":     {"# Set up waves\n"},
+		"docs/secrets.md":      {"syncagent put /secrets/"},
+		"docs/templates.md":    {"# Functions\n", "](backends.md)", "](secrets.md)"},
+	}
+	texts := documents(t)
+	for page, wanted := range answers {
+		for _, answer := range wanted {
+			if !strings.Contains(texts["../"+page], answer) {
+				t.Errorf("a release sends its users to %s, which lacks %q", page, answer)
+			}
+		}
+	}
+}
+
 // headings returns the anchors of a document.
 func headings(text string) map[string]bool {
 	anchors := map[string]bool{}
