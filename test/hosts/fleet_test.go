@@ -65,8 +65,10 @@ func TestFleet(t *testing.T) {
 	)
 	r.read("docs/joining.md",
 		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
-		example{begins: "echo 'include", on: "web1 web2 web3"},
-		example{begins: "cat > www/https.conf", on: "web1", before: "web1: " + newCertificate, then: "web1: " + servedByAll},
+		example{
+			begins: "echo 'include", on: "web1 web2 web3", before: "web1: " + newCertificate + "; echo '" + httpsSite + "' >www/https.conf",
+			then: "web1: syncagent import www /certs/web/www --wait all --for triggered\nweb1: " + servedByAll,
+		},
 		example{begins: "#cloud-config", except: "so does cloud-init"},
 		example{begins: "web1$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
@@ -84,6 +86,7 @@ func TestFleet(t *testing.T) {
 
 const (
 	newCertificate = "mkdir -p www; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=www -keyout www/privkey.pem -out www/fullchain.pem"
+	httpsSite      = "server { listen 443 ssl; ssl_certificate /etc/ssl/web/www/fullchain.pem; ssl_certificate_key /etc/ssl/web/www/privkey.pem; return 200; }"
 	servedByAll    = "for host in web1 web2 web3; do curl -sS --cacert www/fullchain.pem --connect-to www:443:$host:443 https://www/; done"
 )
 

@@ -68,8 +68,7 @@ func TestGuide(t *testing.T) {
 	// The order of the hosts follows from their keys, so another one is first in each network. The page calls it web1.
 	first := func(block string) string {
 		name := r.run("web2", "syncagent hosts 2>/dev/null | grep '^web.*mirror-incomplete'")[:len("web1")]
-		block = strings.NewReplacer("web1", name, name, "web1").Replace(block)
-		return strings.NewReplacer("web1 ", "web1... ", "web2 ", "web2... ", "web3 ", "web3... ").Replace(block) // these hosts have full names
+		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
 	}
 	r.run("web1", "sed s/listen/lissten/ nginx/conf.d/site.conf | syncagent put /config/nginx/conf.d/site.conf -")
 	r.host("web2").soon("syncagent hosts | grep mirror-incomplete")

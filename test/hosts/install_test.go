@@ -12,10 +12,10 @@ func TestInstall(t *testing.T) {
 	r := network(t, 2, 0)
 	r.read("docs/install.md",
 		example{begins: "make deb", except: "these hosts have the result; configs/package_test.go makes the others"},
-		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched},
 		example{
 			begins: "tar -xzf", on: "web2", then: "web2: id syncagent",
-			before: "web2: dpkg-deb --fsys-tarfile syncagent_1_amd64.deb | gzip -1 >syncagent-1.tar.gz; userdel syncagent", // it has the same files
+			before: "web1: mv syncagent.deb syncagent_1_amd64.deb\n" +
+				"web2: dpkg-deb --fsys-tarfile syncagent.deb | gzip -1 >syncagent-1.tar.gz; userdel syncagent", // it has the same files
 		},
 		example{
 			begins: "install -d", on: "web1", then: "web1: setpriv --reuid=syncagent touch /srv/conf/a",

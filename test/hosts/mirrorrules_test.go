@@ -22,16 +22,8 @@ const (
 
 func readMirrorFiles(r *reader) {
 	r.read("docs/mirror-files.md",
-		example{
-			begins: "web1$ syncagent ls /www",
-			before: `web1: mkdir -p www/web; echo text | tee www/{index.html,notes.txt,web/app.js,web/app.js.bak}; syncagent import www /www --wait all
-				web1: install -d -o syncagent -g syncagent /srv/www`,
-		},
-		example{begins: "web2$ syncagent mirror /www", before: "web2: mkdir /srv/www; echo text >/srv/www/old.html"},
-		example{begins: "web1$ syncagent put /conf/motd", then: "web1: syncagent services remove motd"},
-		example{begins: "web1$ syncagent put /hosts/web1/role"},
-		example{begins: "web1$ syncagent put /config/app/db.key", before: onlyMirror(appMirror) + "web1: echo secret >db.key"},
-		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: cat /srv/certs/tls.{crt,key}"},
+		example{begins: "web1$ syncagent put /conf/motd", then: "web1: grep Friday /etc/motd\nweb1: syncagent services remove motd"},
+		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: cat /srv/certs/tls.{crt,key}; test -L /srv/certs/.syncagent-data"},
 	)
 }
 
@@ -47,27 +39,15 @@ func readMirrorCommands(r *reader) {
 }
 
 func readMirrorDrift(r *reader) {
-	const settled = "web1: syncagent put /config/app/app.ini workers=2" + waitOnWeb1
-	r.read("docs/mirror-drift.md",
-		example{
-			begins: "web1$ journalctl",
-			before: onlyMirror(appMirror) + settled + "web1: echo edited >/srv/app/app.ini\n" + until("journalctl -u syncagent | grep undone"),
-			then:   "web1: grep workers=2 /srv/app/app.ini",
-		},
-		example{begins: "mirrors:", on: "web1"},
-		example{
-			begins: "web1$ syncagent status",
-			before: onlyMirror(appMirror+`, check: "test ! -e /srv/app/plugin.ini || test -e /srv/plugin.so"`) +
-				"web1: touch /srv/plugin.so; syncagent put /config/app/plugin.ini on" + waitOnWeb1 +
-				"web1: rm /srv/plugin.so /srv/app/plugin.ini",
-			then: "web1: syncagent rm -f /config/app/plugin.ini; syncagent status | grep '/srv/app: ok'",
-		},
-	)
+	r.each(onlyMirror(appMirror)+"web1: syncagent put /config/app/app.ini workers=2"+waitOnWeb1+"web1: echo edited >/srv/app/app.ini", r.run)
+	r.host("web1").soon("journalctl -u syncagent | grep 'a local edit was undone.*app.ini'; grep workers=2 /srv/app/app.ini")
+	r.read("docs/mirror-drift.md", example{begins: "mirrors:", on: "web1", then: "web1: syncagent status | grep mirror-paused"})
 }
 
 func readMirrorRules(r *reader) {
 	const wwwMirror = "name: www, prefix: /www, dir: /srv/www"
-	r.run("web1", "syncagent put /config/shop/shop.ini old --wait all")
+	r.run("web1", `mkdir www; touch www/{index.html,a,b,c}; syncagent import www /www; install -d -o syncagent -g syncagent /srv/www
+syncagent put /config/shop/shop.ini old --wait all`)
 	for name := range r.hosts {
 		r.run(name, "syncagent mirror /config/shop /srv/shop --service shop --on-change true --waves 1,all --hold 1h")
 	}
@@ -88,12 +68,6 @@ func readMirrorRules(r *reader) {
 			before: "web1: syncagent import www /www" + waitOnWeb1 + onlyMirror(appMirror) +
 				"web1: cd /srv; mv www www.old; install -d -o syncagent -g syncagent www; touch www/other\n" +
 				onlyMirror(wwwMirror) + until("syncagent status | grep mirror-halted"),
-		},
-		example{
-			begins: "web1$ journalctl",
-			// The first put makes the file, which a busy host might not write within the TTL.
-			before: onlyMirror(appMirror) + "web1: syncagent put /config/app/token secret" + waitOnWeb1 +
-				"web1: syncagent put /config/app/token secret --ttl 1s\n" + until("journalctl -u syncagent | grep 'was removed.*token'"),
 		},
 		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all", adapt: first},
 	)

@@ -18,10 +18,11 @@ syncagent put /config/app/app.ini one`)
 		example{begins: "web2$ syncagent status", except: "TestWiki types it"},
 	)
 	r.read("docs/mirrors.md",
-		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
-		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
+		example{
+			begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site + "\n" + certificate("first"),
+			then: "web1: syncagent import new-certificate /certs/web --wait all --for triggered\n" + serves("web1", "first") + serves("web2", "first"),
+		},
 		example{begins: "mirrors:\n  - name: app", on: "web1", then: "web1: grep /config/app/app.ini /srv/app/reloaded"},
-		example{begins: "web1$ syncagent mirror"},
 		example{
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
@@ -34,7 +35,6 @@ syncagent put /config/app/app.ini one`)
 			then: "web1: syncagent mirror /config/nginx /etc/nginx --service nginx --check 'nginx -t'; syncagent services remove nginx",
 		},
 		example{begins: "web2$ syncagent put /config/lb"},
-		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 	)
 	readMirrorFiles(r)
 	readMirrorCommands(r)

@@ -58,18 +58,18 @@ func TestPolicy(t *testing.T) {
 				web1: for v in old new; do syncagent put /shop/banner $v --key ci.key; syncagent put /site/page $v --key ci.key; done`,
 		},
 		example{begins: "web1$ syncagent acl apply", then: "web1: ! syncagent acl can ci write /shop"},
-		example{begins: "web1$ syncagent acl show", then: "web1: syncagent get /shop/banner | grep new"},
-		example{
-			begins: "web1$ syncagent acl revert", with: map[string]string{"SERIAL": "$(awk '/^serial/ {print $2}' policy.txt)"},
-			then: "web1: syncagent acl can ci write /shop",
-		},
-		example{begins: "web1$ syncagent acl revoke ci", before: "web2: " + startsFromFile + "\nweb1: syncagent acl admit web2 --replace -y", then: "web2: syncagent get /site/page | grep new"},
-		example{begins: "web1$ syncagent acl revoke web4", then: "web2: syncagent get /both/y && ! syncagent get /both/x"},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
-			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",
+			// These are the commands that the page gives in its text.
+			before: `web1: syncagent acl show | grep -v '^keep ' >pruned.txt; syncagent acl apply pruned.txt --keep; syncagent get /shop/banner | grep new
+				web1: syncagent acl revert "$(awk '/^serial/ {print $2}' policy.txt)"; syncagent acl can ci write /shop
+				web2: ` + startsFromFile + `
+				web1: syncagent acl admit web2 --replace -y; syncagent acl revoke ci --keep-all; syncagent acl revoke web4
+				web1: syncagent acl admit "$(syncagent id new ci --out ci-new.key)" --group ''; syncagent acl can ci write /site`,
+			then: `web2: ! syncagent get /certs/early
+				web2: syncagent get /both/y | grep two
+				web2: syncagent get /site/page | grep new && ! syncagent get /both/x`,
 		},
-		example{begins: "web1$ syncagent id new ci", then: "web1: syncagent acl can ci write /site && ! syncagent acl can ci read /certs"},
 		rules("cn:grafana"),
 	)
 }

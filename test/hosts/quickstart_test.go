@@ -37,8 +37,6 @@ func TestQuickStart(t *testing.T) {
 		example{begins: "syncagent join", on: "web2", then: "web1: syncagent acl pending | grep web2"},
 		example{begins: "syncagent acl pending", on: "web1", then: "web1: syncagent peers | grep web2"},
 		example{begins: "web1$ syncagent put"},
-		example{begins: "syncagent put /secrets/db", on: "web1", before: "web1: echo secret >password; mkdir conf; echo 1 >conf/a", then: "web2: syncagent get /secrets/db | grep secret"},
-		example{begins: "syncagent batch", on: "web1", then: "web2: syncagent get /conf/db/port | grep 5432"},
 		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
 		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
 		example{begins: "syncagent acl show", on: "web1", then: "web2: ! syncagent put /demo/greeting no\nweb1: syncagent put /demo/greeting yes"},

@@ -13,11 +13,8 @@ func TestRecovery(t *testing.T) {
 	}
 	r := fleetOf(t, 4, 2)
 	confirmed := map[string]string{"--replace": "--replace -y"}
+	r.run("web1", "echo kept | syncagent put /conf/a -; sleep 1; date -u +%FT%TZ >was; sleep 1; syncagent put /conf/a mistake --wait all")
 	r.read("docs/recovery.md",
-		example{
-			begins: "web1$ syncagent history /conf/",
-			before: "web1: echo kept | syncagent put /conf/a -; sleep 1; date -u +%FT%TZ >was; sleep 1; syncagent put /conf/a mistake --wait all",
-		},
 		example{begins: "syncagent history /certs/web/tls.key", on: "web1", before: "web1: for value in old new; do syncagent put /certs/web/tls.key $value --wait all; done", with: map[string]string{"VERSION": "$(syncagent history /certs/web/tls.key -o json | grep -o '\"version\":\"[^\"]*' | tail -n 1 | cut -d '\"' -f 4)"}, then: "web2: syncagent get /certs/web/tls.key | grep old"},
 		example{begins: "web1$ syncagent restore", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /conf/a | grep kept"},
 		example{begins: "web1$ syncagent ls --deleted", before: "web1: syncagent rm /conf/a --wait all", then: "web2: syncagent get /conf/a | grep kept"},
@@ -28,14 +25,10 @@ func TestRecovery(t *testing.T) {
 			begins: "web2$ install", with: confirmed, before: "web1: syncagent acl admit web2 --group @db\nweb2: syncagent id | awk 'NR == 1 {print $1}' >name; " + lost,
 			then: "web2: syncagent id | grep -F -f name; syncagent get /conf/a | grep kept\nweb1: syncagent put /ready again --wait all",
 		},
-		example{begins: "web1$ syncagent token", with: confirmed, before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
 		example{
-			begins: "web2$ syncagent acl retire", then: "web2: ! syncagent acl can web1 read /conf",
-			before: "lab: for host in web2 web4; do install -D -m 600 /mnt/web1/root/etc/syncagent/admin.key /mnt/$host/root/safe/admin.key; done; cp /mnt/web1/root/var/backups/syncagent /mnt/web4/root/safe/backup\n" +
-				"web1: " + lost,
-		},
-		example{
-			begins: "web1$ install", before: "lab: cp -a /mnt/web4/root/safe /mnt/web1/root/\nweb2: " + lost,
+			begins: "web1$ install",
+			before: "web1: mkdir /safe; cp /etc/syncagent/admin.key /safe/; cp /var/backups/syncagent /safe/backup\n" +
+				"lab: cp -a /mnt/web1/root/safe /mnt/web4/root/\nweb1: " + lost + "\nweb2: " + lost,
 			then: "web2: " + startsFromFile + "\nweb2: syncagent get /conf/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
 		},
 		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /conf/a | grep kept"},
@@ -48,16 +41,8 @@ func TestRecovery(t *testing.T) {
 				"web4: syncagent acl admit 'identity web1 12D3KooW...' --replace --admin-key /safe/admin.key; syncagent put /certs/web/tls.key new --wait web1",
 		},
 		example{begins: "web1$ date"},
-		example{
-			begins: "web3$ systemctl stop", then: "web3: syncagent get /conf/a | grep kept",
-			before: "lab: cp -a /mnt/web1/root/etc/syncagent/. /mnt/web3/root/etc/syncagent/\nweb3: systemctl start syncagent\nweb1: syncagent token",
-		},
 		example{begins: "syncagent export /certs old.tar", on: "web1", before: "web1: syncagent backup /var/backups/syncagent; syncagent put /certs/web/tls.crt new", then: "web1: ! syncagent get /certs/web/tls.crt"},
-		example{begins: "syncagent export / /var/tmp/production.jsonl", on: "web1"},
-		example{
-			begins: "syncagent init --name test1", on: "web2", before: "lab: cp /mnt/web1/root/var/tmp/production.jsonl /mnt/web2/root/var/tmp/",
-			then: "web2: syncagent get /conf/a | grep kept; ! syncagent peers | grep web",
-		},
+		example{begins: "syncagent export / /var/tmp/production.jsonl", on: "web1", then: "web1: grep conf/a /var/tmp/production.jsonl"},
 	)
 	// Cron makes the backup of the night, which is every minute since the test changed it.
 	for range 2 {

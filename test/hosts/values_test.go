@@ -11,13 +11,13 @@ func application(name, command string) string {
 func TestValues(t *testing.T) {
 	network(t, 2, 2).read("docs/values.md",
 		example{begins: "web1$ syncagent put", then: "web1: ! syncagent get /conf/greeting"},
+		example{begins: "syncagent batch", on: "web1", then: "web2: syncagent get /db/port | grep 5432"},
 		example{begins: "web1$ syncagent ls"},
 		example{
 			begins: "syncagent edit", on: "web1", with: map[string]string{"syncagent": "EDITOR='sed -i s/80/8080/' syncagent"},
 			then: "web2: syncagent get /conf/app.ini | grep 8080",
 		},
 		example{begins: "web1$ syncagent history"},
-		example{begins: "syncagent import", on: "web1", before: "web1: mkdir conf; echo new >conf/app.ini", then: "web1: syncagent get /conf/app.ini | grep 8080"},
 		example{
 			begins: "syncagent cp", on: "web1", before: "web1: syncagent put /conf/staging/a one; syncagent put /certs/www.key key --mode 0600",
 			then: "web2: syncagent get /conf/production/a\nweb2: syncagent ls -l /certs/web/www.key | grep 0600\nweb2: ! syncagent get /certs/www.key",
@@ -78,7 +78,7 @@ func TestComingFrom(t *testing.T) {
 				"web1: syncagent put /shop/release v43 --wait all --for triggered\nweb2: readlink /srv/shop/current | grep -x releases/v43",
 		},
 		example{begins: "syncagent mirror /site", on: "web1", then: "web1: syncagent services | grep /srv/site"},
-		example{begins: "api:", except: "TestSetupOfReplds in test/e2e has these settings"},
+		example{begins: "local_rules:", except: "TestSetupOfReplds in test/e2e has these settings"},
 		example{begins: "export SYNCAGENT_SERVER", except: "TestSetupOfReplds in test/e2e runs these commands"},
 	)
 }
