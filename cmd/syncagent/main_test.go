@@ -67,9 +67,11 @@ func TestScripts(t *testing.T) {
 			"await":      await,
 			"freeport":   takePort,
 			"exchange":   exchange,
+			"example":    example,
 		},
 		Setup: func(env *testscript.Env) error {
 			env.Values[runnerKey{}] = &runner{}
+			env.Values[typedKey{}] = map[string]int{}
 			// A script sees no configuration of the machine it runs on.
 			env.Setenv("XDG_CONFIG_HOME", env.WorkDir+"/.config")
 			env.Setenv("XDG_STATE_HOME", env.WorkDir+"/.state")

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rogpeppe/go-internal/txtar"
+
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs"
 )
 
@@ -20,7 +21,7 @@ var update = flag.Bool("update", false, "write docs/reference.md anew")
 // TestReference checks that docs/reference.md matches the help of the program.
 func TestReference(t *testing.T) {
 	const file = "../../docs/reference.md"
-	want := reference()
+	want := reference(t)
 	if *update {
 		if err := os.WriteFile(file, want, 0o644); err != nil {
 			t.Fatal(err)
@@ -35,14 +36,28 @@ func TestReference(t *testing.T) {
 	}
 }
 
-// reference is the help of every command, and the example configuration.
-func reference() []byte {
+// referenceNotes returns the rules and rare cases of commands, by the path of each.
+func referenceNotes(t *testing.T) map[string]string {
+	t.Helper()
+	archive, err := txtar.ParseFile("testdata/reference.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	notes := map[string]string{}
+	for _, f := range archive.Files {
+		notes[f.Name] = string(f.Data)
+	}
+	return notes
+}
+
+// reference is the help of every command with its notes in place of its examples, and the example configuration.
+func reference(t *testing.T) []byte {
 	var b bytes.Buffer
 	fmt.Fprint(&b, `# Reference
 
-<!-- Made from the program by a test: edit its help texts and the settings in agent/config instead. -->
+<!-- Made from the program by a test: edit its help texts, cmd/syncagent/testdata/reference.txtar and the settings in agent/config instead. -->
 
-Every [command](#commands), as its help and manual page have it, and every [setting](#configuration). For programs there is the [API](api.md).
+Every [command](#commands) with its flags and special rules, and every [setting](#configuration). The help of a command has examples. For programs there is the [API](api.md).
 
 ## Commands
 
@@ -58,27 +73,18 @@ Every [command](#commands), as its help and manual page have it, and every [sett
 		fmt.Fprintf(&b, "- **%s** %s\n", group.Title, strings.Join(links, ", "))
 	}
 	b.WriteString("\n")
-	for _, cmd := range cli.AllCommands(root) {
-		cmd.InitDefaultHelpFlag()
-		cmd.Flags().Lookup("help").Hidden = true
-		if cmd != root {
-			fmt.Fprintf(&b, "### %s\n\n", cmd.CommandPath())
+	fmt.Fprintf(&b, "%s\n\nThese flags work with every command:\n\n```\n%s```\n\n", cli.Conventions, root.PersistentFlags().FlagUsages())
+	notes := referenceNotes(t)
+	for _, cmd := range cli.AllCommands(root)[1:] {
+		fmt.Fprintf(&b, "### %s\n\n```\n%s\n\n%s\n", cmd.CommandPath(), cli.Description(cmd), strings.Join(cli.UsageLines(cmd), "\n"))
+		fmt.Fprintf(&b, "%s```\n\n", cmd.LocalFlags().FlagUsages())
+		link := cli.ManualLink(cmd)
+		page, _, _ := strings.Cut(link, "#")
+		if note := notes[cmd.CommandPath()]; note != "" {
+			fmt.Fprintln(&b, note)
+		} else if page != "reference.md" {
+			fmt.Fprintf(&b, "See [%s](%s).\n\n", page, link)
 		}
-		text := cmd.Long
-		if text == "" {
-			text = cmd.Short + "."
-		}
-		if cmd.Name() != "put" { // four more commands repeat it
-			text = strings.Replace(text, writer.WaitHelp, "\n\n--wait and --for work as in syncagent put.", 1)
-		}
-		fmt.Fprintf(&b, "```\n%s\n\nusage: %s\n", text, cmd.UseLine())
-		if cmd.HasExample() {
-			fmt.Fprintf(&b, "\nexamples:\n%s\n", strings.TrimRight(cmd.Example, "\n"))
-		}
-		if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
-			fmt.Fprintf(&b, "\nflags:\n%s", flags.FlagUsages())
-		}
-		fmt.Fprint(&b, "```\n\n")
 	}
 	fmt.Fprintf(&b, "## Configuration\n\n`syncagent init` and `syncagent join` write this file to `/etc/syncagent/syncagent.yaml`.\n\n```yaml\n%s```\n", configs.Example)
 	return b.Bytes()

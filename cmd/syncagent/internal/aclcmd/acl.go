@@ -1,6 +1,10 @@
 package aclcmd
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
 
 // DefaultGroup is the group that the first policy of a network has, and that admit uses unless told otherwise.
 const DefaultGroup = "@hosts"
@@ -11,5 +15,12 @@ func ACL() *cobra.Command {
 		Use:        "acl",
 		SuggestFor: []string{"policy", "access", "permissions", "users", "grant"},
 		Short:      "Add and remove hosts, and manage who may read and write what",
+		Long:       `Add and remove hosts, and manage who may read and write what. One signed text, the policy, says both.`,
+		Example: `  # Change the policy
+  syncagent acl show > policy.txt
+  $EDITOR policy.txt
+  syncagent acl diff policy.txt
+  syncagent acl apply policy.txt`,
+		Annotations: cli.Manual("policy.md"),
 	}
 }

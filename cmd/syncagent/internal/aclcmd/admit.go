@@ -35,38 +35,21 @@ func Admit(env *cli.Env) *cobra.Command {
 		Use:        "admit NAME...|LINE...|@FILE|-",
 		SuggestFor: []string{"accept", "approve"},
 		Short:      "Admit hosts that ran `syncagent join`",
-		Long: `Admit new hosts: add them to the policy and to a group, sign the policy with the admin key and
-put it in force. Running it again changes nothing.
+		Long: `Add hosts or keys to the policy and to a group. Running it again changes nothing.
 
-NAME is a host that ` + "`syncagent acl pending`" + ` lists. The command waits ten seconds (--timeout) for a
-host that has just started. LINE is what ` + "`syncagent join`" + ` printed on the new host (identity NAME
-PEERID). Lines can also come from a FILE or standard input (-).
+NAME is a member, or a host that "syncagent acl pending" lists. LINE is what "syncagent join" or
+"syncagent id new" has printed; FILE or standard input (-) has such lines.`,
+		Example: `  # Admit a host that is waiting
+  syncagent acl admit web2
 
---all admits all waiting hosts, except those that were removed from the policy and those whose
-name already has permissions: admit these by name. If it admits no host, the exit code is 3 if none
-was waiting, and 8 if all were left out.
+  # Add a member to a group
+  syncagent acl admit web2 --group @db
 
---replace rotates a key: the new key of a job or a reinstalled host gets the old name, groups and
-permissions. The old key is retired as NAME-oldN, and what it wrote stays, with its history. If some
-values exist only on the old host, the command fails without --drop.
+  # Give a CI job a key of its own, outside of all groups
+  syncagent acl admit "$(syncagent id new deploy)" --group ''
 
-If anyone else may have the old key, use ` + "`syncagent acl revoke`" + ` instead. Then admit the new key
-with --group for each of its groups, or with --group '' for a job that has none.
-
-If no key has the name, --replace without --group warns and adds the new key to @hosts. It refuses
-to do that for a revoked name, unless ` + "`syncagent acl log`" + ` shows that the name was in @hosts.
-
-With invited hosts, --replace gives the connected host of that name the full name of the offline
-one, and so its groups and {self} paths. Anyone with the invitation can claim a name. So the command
-shows both keys, and needs a confirmation, -y, or the full name of the new host. It refuses if
-several hosts claim the name.
-
-A host that joined with an invitation is already a member. Once admitted, it stays one even if
-the invitation is revoked or the host is offline for a long time.
-
-For a member, --group adds it to that group, and creates the group if the policy has none. The
-member keeps its other groups. An invited host can be named without the end of its key.`,
-		Example: "  syncagent acl admit web2 web3\n  syncagent acl admit 'identity web2 12D3KooW...'\n  syncagent acl admit @lines.txt\n  syncagent acl admit web2 --group @db",
+  # Rotate that key, and keep its name and permissions
+  syncagent acl admit "$(syncagent id new deploy --out deploy-new.key)" --replace`,
 		Args: func(cmd *cobra.Command, words []string) error {
 			if o.all {
 				return cli.Args(0)(cmd, words)

@@ -26,36 +26,15 @@ func Apply(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Sign a policy file and put it in force",
-		Long: `Check a policy file, sign it with the admin key, and put it in force on this agent, which
-passes it on to the others. Network and serial are filled in. The command waits up to two seconds
-for the members that it reaches, and names those that lack the policy. It prints the warnings of
-` + "`syncagent acl check`" + ` that the policy in force does not have; they do not stop it.
+		Long: `Check a policy file, sign it with the admin key, and put it in force on all hosts.
 
-The command changes nothing and exits with 6 if the file would:
+A policy also applies to past writes. If this one would lose values or undo a newer change, the
+command changes nothing and exits with 6.`,
+		Example: `  # Apply an edited copy from "syncagent acl show"
+  syncagent acl apply policy.txt
 
-  - undo a newer change, because it is a copy of an outdated policy or its serial is too low.
-  - lose live values or deletes, because their authors may no longer write there. --keep keeps
-    those that this host has received, and names the members that may have more. --drop drops them.
-  - leave a value on no host, let a void version replace a value or a delete, or let a retired key
-    read again. --drop accepts that.
-  - remove a group that has services while its hosts stay members. --drop accepts that. The
-    command always names the services that hosts lose by leaving a group.
-
-When an author loses a permission, the command keeps its history, so that you can still roll back
-its deploys. It adds up to 500 keep lines for that, and none with --drop or a new revoke line.
-
-A file without a serial, such as one from git, may lack the current keep lines: they are carried
-over. If the policy runs short of room, they are pruned with a warning, history first. To remove
-keep lines yourself, apply an edited copy from ` + "`syncagent acl show`" + `. With --drop, a warning names
-the paths that only carried lines keep.
-
-If the policy was changed on both sides of a network partition, apply a file with the changes of
-both to clear the alarm. Add --merge if you leave some of them out on purpose.
-
-If a group or a rule has the full name of an invited host, the command adds the identity line of
-that host, and keeps it in the groups of its invitations. Keys that the file no longer names are
-added to it as former keys. Invited hosts stay members by their invitation, unless you delete their
-identity lines from a copy of the policy in force.`,
+  # Take a write permission away, but keep what was written with it
+  syncagent acl apply policy.txt --keep`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)

@@ -21,18 +21,14 @@ func Can(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "can [WHO] OPERATION PATH",
 		Short: "Check who may read or write a path, and by which rule",
-		Long: `Check whether the policy in force lets someone read or write a path, and show the rules that
-decide it.
+		Long: `Check whether the policy lets someone read or write a path, and show the rules that decide it.
+OPERATION is read, write or rw. The exit code is 4 if it is not allowed.`,
+		Example: `  # May web2 read the certificates?
+  syncagent acl can web2 read /certs/web
 
-WHO is a name that the policy gives to a key, or a name in a client certificate such as
-cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.
-The answer does not include permissions that an agent's local_rules give to a certificate.
-
-Without WHO, list all names that have the permission, including invited hosts. For a prefix, these
-are the names that have it for the whole prefix. For read, notes on standard error also name those
-who may read only a part, and the open invitations with which a new host could read there.`,
-		Example: "  syncagent acl can web2 read /certs/web\n  syncagent acl can write /certs/web",
-		RunE:    cli.Run(env, runCan),
+  # Who may write them?
+  syncagent acl can write /certs/web`,
+		RunE: cli.Run(env, runCan),
 	}
 }
 

@@ -22,9 +22,11 @@ func Check(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check a policy for errors and likely mistakes, and run its tests",
-		Long: "Check a policy file, signed or not; without FILE, check the current policy of this agent. This lists\n" +
-			"all errors with line and column, runs the `test allow` and `test deny` lines, and warns of likely\nmistakes. Only a running agent knows the invited hosts, so tests that name them need one.",
-		RunE: cli.RunWith(env, runCheck, &o),
+		Long: `Check a policy file, signed or not: list all errors with line and column, run its test lines, and
+warn of likely mistakes. Without FILE, check the policy in force.`,
+		Example:     `  syncagent acl check policy.txt`,
+		Annotations: cli.Manual("policy.md#change-the-policy"),
+		RunE:        cli.RunWith(env, runCheck, &o),
 	}
 }
 

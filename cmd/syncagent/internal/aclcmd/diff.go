@@ -24,11 +24,10 @@ func Diff(env *cli.Env) *cobra.Command {
 
   + -   permissions that an identity would gain or lose at a prefix
   =     permissions that stay below a prefix where others are lost
-  ~ !   paths on this agent that would show another version, or lose their value
-
-Warnings name the hosts that could no longer read live paths, and the services that hosts would
-lose by leaving a group. As with apply, a file without a serial inherits the current keep lines.`,
-		RunE: cli.Run(env, runDiff),
+  ~ !   paths on this agent that would show another version, or lose their value`,
+		Example:     `  syncagent acl diff policy.txt`,
+		Annotations: cli.Manual("policy.md#change-the-policy"),
+		RunE:        cli.Run(env, runDiff),
 	}
 }
 

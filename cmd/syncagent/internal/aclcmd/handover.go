@@ -29,24 +29,17 @@ func Handover(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "handover [KEY...]",
 		Short: "Rotate the admin keys",
-		Long: `Replace all admin keys with the KEYs. Hosts switch without a restart, including those that are
-offline now or join with an older token or invitation. Policies signed by the old keys become invalid.
-Open invitations stay valid, so the command names them: replace those that a former admin has.
+		Long: `Replace all admin keys with the KEYs. Hosts switch without a restart, even those that are offline
+now or join with an older token. Without KEY, list the admin keys that each host trusts.
 
-A KEY is a key file from ` + "`syncagent id new`" + `, or its peer ID; name a current key again to keep it.
-A majority of the current keys must sign, and one of the new ones. Repeat --admin-key, or
-write several keys to one pipe.
+A KEY is a key file or its peer ID. A majority of the current keys must sign, and one of the new
+ones: repeat --admin-key, or write several keys to one pipe.`,
+		Example: `  # Rotate the admin key
+  syncagent id new --out new.key
+  syncagent acl handover new.key --admin-key admin.key
 
-The new keys sign the policy in force. If a thief may have changed it, find the last good one
-with ` + "`syncagent acl log`" + `, and name it with --from.
-
-A host whose program is too old for handovers gets no later policy, and trusts the old keys until
-it is upgraded. The command names such hosts, and needs --cut-off to continue. It does the same for
-a host that is offline and is not known to support handovers.
-
-Without KEY, list the admin keys that each host trusts.`,
-		Example: "  syncagent acl handover new.key --admin-key admin.key\n" +
-			"  cat admin.key new.key | ssh web1 syncagent acl handover 12D3KooW... --admin-key -",
+  # See which keys the hosts trust
+  syncagent acl handover`,
 		RunE: cli.RunWith(env, runHandover, &o),
 	}
 	cmd.Flags().StringArrayVar(&o.adminKeys, "admin-key", nil, "sign with the keys in `FILE`; - is standard input")

@@ -24,7 +24,9 @@ func ImportReplds(env *cli.Env) *cobra.Command {
 		Short: "Convert an access list of replds to a policy",
 		Long: `Convert an access list of replds to a policy, and print it. Standard error says what the policy
 still needs, and suggests entries of local_rules with which clients keep their certificates.`,
-		RunE: cli.Run(env, runImportReplds),
+		Example:     `  syncagent acl import-replds replds.acl > converted.txt`,
+		Annotations: cli.Manual("coming-from.md#replds"),
+		RunE:        cli.Run(env, runImportReplds),
 	}
 }
 

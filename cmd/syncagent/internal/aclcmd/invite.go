@@ -33,37 +33,16 @@ func Invite(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invite [@GROUP]",
 		Short: "Let new hosts join without an admin",
-		Long: `Print an invitation: new hosts use it to join a group without an admin, for example from
-cloud-init:
+		Long: `Print an invitation, with which new hosts join a group without an admin. It is a secret: anyone who
+has it can add hosts until it expires. Without @GROUP, list the invitations.`,
+		Example: `  # For servers that stay members until you retire them
+  syncagent acl invite @hosts --permanent --until 365d > invitation
 
-  syncagent join @/run/invitation
+  # For an autoscaling group, whose hosts are retired after a week offline
+  syncagent acl invite @hosts --until 90d --hosts 200 --away 7d > invitation
 
-The invitation is a secret: anyone who has it can add hosts to the group until it expires. In the
-policy, such a host is listed under its name plus the end of its key. A host that is offline for
-longer than --away is retired: it loses its permissions, and what it wrote stays.
-
-Hosts of a --permanent invitation are never retired automatically, and --wait all waits for them while
-their agent is stopped. Each keeps its place until an admin retires, revokes or admits it by name,
-so with --hosts 1 the invitation is for one host only.
-
-If you give a host a second invitation, it joins that group too, and counts towards both limits.
-
-An invitation holds the addresses of several members. If these may change, add a DNS name with --peer.
-
-  syncagent acl retire INVITATION   ends it; the hosts stay
-  syncagent acl revoke INVITATION   also removes its hosts, and voids what they wrote
-  syncagent acl admit HOST          makes one of its hosts an ordinary member
-
-Without @GROUP, list the invitations. ` + "`syncagent hosts -l`" + ` shows which hosts joined with them.
-
-During a network partition, each side can admit as many hosts as --hosts allows. All of them
-stay afterwards, and so does a stopped host that returns after another one took its place. No more
-hosts are admitted while 100 times --hosts, or 10,000, have stopped and are not retired yet.
-
-The clock of a new host may be at most a minute ahead; it joins within two minutes after the clock
-is set. If a member rejects the invitation, an alarm on the new host says why.`,
-		Example: "  syncagent acl invite @web --until 90d > invitation\n  syncagent acl invite @web --until 2030-01-01 --hosts 200 --away 7d > invitation\n" +
-			"  syncagent acl invite @hosts --permanent --until 365d > invitation",
+  # List the invitations
+  syncagent acl invite`,
 		RunE: cli.RunWith(env, runInvite, &o),
 	}
 	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until `T`, a date or a duration")

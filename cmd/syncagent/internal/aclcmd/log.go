@@ -16,13 +16,11 @@ import (
 // Log returns the command `syncagent acl log`.
 func Log(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "log",
-		Short: "List the policy in force and earlier ones",
-		Long: `List the policies that the agent keeps, with the time at which each arrived here: the one in
-force, the last ten, forks that are not merged, and the last one of each admin key. A policy marked
-"not trusted" has no effect, because the key that signed it is no longer an admin key.
-` + "`syncagent acl show SERIAL` prints one of them.",
-		RunE: cli.Run(env, runLog),
+		Use:     "log",
+		Short:   "List the policy in force and earlier ones",
+		Long:    `List the policies that this agent keeps, with their serials and the time at which each arrived here.`,
+		Example: `  syncagent acl log`,
+		RunE:    cli.Run(env, runLog),
 	}
 }
 

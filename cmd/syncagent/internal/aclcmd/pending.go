@@ -21,10 +21,13 @@ func Pending(env *cli.Env) *cobra.Command {
 		Use:        "pending",
 		SuggestFor: []string{"waiting", "requests"},
 		Short:      "List the hosts that are waiting for admission",
-		Long: `List the hosts that ran ` + "`syncagent join`" + ` and whose agents have tried to connect in the last few
-minutes. Each host chooses its own name. Anyone who can reach a member can appear here:
-if you do not trust the network, compare the key with the output of ` + "`syncagent id`" + ` on the host.`,
-		RunE: cli.Run(env, runPending),
+		Long: `List the hosts that ran "syncagent join" and have tried to connect in the last few minutes.
+
+Anyone who can reach a member can appear here, under any name. If you do not trust the network,
+compare the key with the output of "syncagent id" on the host.`,
+		Example:     `  syncagent acl pending`,
+		Annotations: cli.Manual("policy.md#add-a-host"),
+		RunE:        cli.Run(env, runPending),
 	}
 }
 

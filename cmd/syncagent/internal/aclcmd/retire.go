@@ -24,12 +24,13 @@ func Retire(env *cli.Env) *cobra.Command {
 		Use:        "retire KEY|NAME",
 		SuggestFor: []string{"remove", "delete", "del", "rm", "forget", "evict", "kick"},
 		Short:      "Remove a host whose key is destroyed, and keep what it wrote",
-		Long: `Decommission a host after its key was destroyed, for example because the host
-was wiped. It loses all permissions, and what it wrote until then stays. If anyone may still
-have the key, use ` + "`syncagent acl revoke`" + `: they could backdate writes.
+		Long: `Remove a host that was wiped, or end an invitation. It loses all permissions, and what it wrote
+stays. If anyone may still have the key, use "syncagent acl revoke": they could backdate writes.`,
+		Example: `  # Remove a host that is gone
+  syncagent acl retire web3
 
-The command fails without --drop if the host is the last reader of a value, or if it wrote or reads
-values that no remaining host has confirmed a copy of.`,
+  # End an invitation; its hosts stay
+  syncagent acl retire invite-hosts`,
 		RunE: cli.RunWith(env, runRetire, &o),
 	}
 	cmd.Flags().StringVar(&o.at, "at", "", "keep only what it wrote up to the time `T` (default: now)")

@@ -21,11 +21,11 @@ func Revert(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revert SERIAL",
 		Short: "Roll back to an earlier policy",
-		Long: `Roll back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists the serials.
-Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay, as do the
-rules that keep the writes of replaced keys. As with apply, live values are lost only with --drop.
-Invited hosts stay members by their invitation.`,
-		RunE: cli.RunWith(env, runRevert, &o),
+		Long: `Roll back to an earlier policy, which "syncagent acl log" lists. It gets a new serial. Revoked and
+retired keys stay out, ended invitations stay ended, and kept versions stay.`,
+		Example:     `  syncagent acl revert 7`,
+		Annotations: cli.Manual("policy-rules.md#roll-back-a-policy-change"),
+		RunE:        cli.RunWith(env, runRevert, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	o.loss.add(cmd)

@@ -41,40 +41,21 @@ func Revoke(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke KEY|NAME",
 		Short: "Revoke a compromised key, and void or keep what it wrote",
-		Long: `Permanently revoke a compromised key. It loses all access, its connections are closed, and
-everything it ever wrote becomes void on every agent: paths fall back to what others
-wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
-host wrote. Versions that the policy kept before, as after ` + "`apply --keep`" + `, are voided too.
-Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
-The command refuses to revoke a permanent invitation that this host itself still depends on.
+		Long: `Lock out a compromised key or invitation, permanently. Without --keep-all, everything it ever wrote
+becomes void, and files change on all hosts at once, regardless of waves, checks and probes.
 
-Files then change on all hosts at once, regardless of waves, checks and probes. --keep-all
-locks the key out without changing a file. It keeps every version that this host knows, including
-deletes, superseded versions and those that it cannot read. Versions that are void already, or dated
-more than ten minutes ahead, stay out. Review the values afterwards: some may be an intruder's.
-A host whose files are over a week behind can still lose them, because this host may have compacted
-those versions.
+To bring a host back, remove its identity.key, let it join again, and admit the new key with its
+groups. It can keep the old name.`,
+		Example: `  # See what would be lost
+  syncagent acl revoke web3 --dry-run
 
-A revoked host that has an open invitation can join again with a new key. The command then says so,
-and prints the commands that replace the invitation. Run them before you replace any secret.
+  # Lock out a leaked key, and change no file
+  syncagent acl revoke deploy --keep-all
 
-The command first lists what would be lost; --dry-run stops there. On a terminal it then asks, and
-in a script it revokes at once. Afterwards it names the members that lack the revocation. If there
-are other members and none confirms it within five seconds, the exit code is 7: the key is then
-revoked on this host only. Keep the agent running, and repeat the command.
-
-To keep only good values, list what the key wrote with --since 3650d; this revokes nothing. Save the
-lines to keep in a file and pass it with --keep. All other versions become void, even those older
-than T, which is a duration or a time such as 2026-11-01T00:00:00Z. Do not rely on the times: anyone
-with the key can backdate writes. Both flags still work for a week after the revocation.
-
-To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` there again, and admit the
-new key with its groups. It can keep the old name. Uncomment its test lines, which the revocation
-has turned into comments. An invited host needs only the new invitation, and its groups again.
-
-A policy has room for 10,000 keep lines. --keep-all needs one for each write, and gives superseded
-versions at most half of the free room. If room is short, earlier lines of superseded versions are
-pruned with a warning. If the current versions still do not fit, the command changes nothing.`,
+  # Keep only the versions that you have reviewed
+  syncagent acl revoke web3 --since 3650d > written
+  $EDITOR written
+  syncagent acl revoke web3 --keep written`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")

@@ -16,10 +16,12 @@ import (
 // Show returns the command `syncagent acl show`.
 func Show(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "show [SERIAL]",
-		Short: "Print the policy in force on this agent, with its signatures",
-		Long:  "Print the policy in force on this agent, with its signatures. With SERIAL, print an earlier\none that `syncagent acl log` lists.",
-		RunE:  cli.Run(env, runShow),
+		Use:         "show [SERIAL]",
+		Short:       "Print the policy in force on this agent, with its signatures",
+		Long:        `Print the policy in force, with its signatures. With SERIAL, print one that "syncagent acl log" lists.`,
+		Example:     `  syncagent acl show > policy.txt`,
+		Annotations: cli.Manual("policy.md#rules-and-groups"),
+		RunE:        cli.Run(env, runShow),
 	}
 }
 

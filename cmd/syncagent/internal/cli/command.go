@@ -30,7 +30,7 @@ func RunWith[O any](env *Env, run func(context.Context, *Env, []string, O) error
 
 // OldName returns a command that has been renamed. Scripts use the old name, so it stays and keeps its output.
 func OldName(use, newName string, run RunFunc) *cobra.Command {
-	return &cobra.Command{Use: use, Short: "Old name of `syncagent " + newName + "`", RunE: run}
+	return &cobra.Command{Use: use, Short: "Old name of `syncagent " + newName + "`", Annotations: Manual("reference.md#commands"), RunE: run}
 }
 
 // deriveArguments derives from the usage line of each command how many arguments it takes and how they are completed.

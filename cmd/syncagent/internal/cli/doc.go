@@ -9,6 +9,9 @@
 // Run and RunWith join the two. The usage line determines how many arguments the command takes and how shells complete them. Before
 // it runs, environment variables set the flags that the command line left out, and empty arguments are refused (arguments.go).
 //
+// The help screen (help.go) has a few lines of Long, the usage, the examples, the flags and one link. Rules and rare cases belong in
+// the manual. The examples are paragraphs of shell commands, which the scripts of package main type.
+//
 // Results go to standard output through Env.Show, ShowEach and ShowTable, which follow --output. Everything else goes to standard
 // error through Env.Note, Env.Warn and Env.Hint. A command returns its error, and the table in failure.go maps the code of an
 // api.Error to the exit code. A failed write to standard output fails the command, so a full disk never looks like a short result.

@@ -4,12 +4,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/term"
+
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/pause"
+	"syncagent/internal/printable"
 )
 
 const progressEvery = 200 * time.Millisecond
@@ -17,9 +22,10 @@ const progressEvery = 200 * time.Millisecond
 // Progress is a line on the terminal that shows how far a long command is, until End is called. A nil Progress does nothing.
 type Progress struct {
 	w           io.Writer
-	doing, unit string       // such as "restoring" and "paths"
-	done, total atomic.Int64 // a total of 0 is unknown
-	stop        func()       // returns when nothing is printed any more
+	doing, unit string                 // such as "restoring" and "paths"
+	done, total atomic.Int64           // a total of 0 is unknown
+	text        atomic.Pointer[string] // replaces the count; nil: none was set
+	stop        func()                 // returns when nothing is printed any more
 }
 
 // NewProgress starts a progress line. It returns nil with --quiet, or if standard error is not a terminal.
@@ -91,12 +97,39 @@ func startProgress(w io.Writer, doing, unit string) *Progress {
 
 // print shows the count. Until there is one, it shows the time, from the second second on.
 func (p *Progress) print(took time.Duration) {
-	done := int(p.done.Load())
+	done, text := int(p.done.Load()), p.text.Load()
 	switch {
+	case text != nil:
+		fmt.Fprintf(p.w, "\r\033[K%s", p.fit(fmt.Sprintf("%s, %s: %s", p.doing, took.Truncate(time.Second), *text)))
 	case done > 0:
 		fmt.Fprintf(p.w, "\r\033[K%s: %s", p.doing, progressText(p.unit, done, int(p.total.Load()), took))
 	case took >= time.Second:
 		fmt.Fprintf(p.w, "\r\033[K%s, %s", p.doing, took.Truncate(time.Second))
+	}
+}
+
+// fit cuts a line to the width of the terminal: the rest of a longer one could not be erased.
+func (p *Progress) fit(line string) string {
+	f, isFile := p.w.(*os.File)
+	if !isFile {
+		return line
+	}
+	const more = "..."
+	columns, _, err := term.GetSize(int(f.Fd()))
+	if err != nil || columns <= len(more) {
+		columns = 80
+	}
+	if letters := []rune(line); len(letters) >= columns { // some terminals wrap at the last column
+		return string(letters[:columns-1-len(more)]) + more
+	}
+	return line
+}
+
+// SetText shows a text in place of the count, for work that has no steady rate.
+func (p *Progress) SetText(text string) {
+	if p != nil {
+		line := printable.Text(strings.Join(strings.Fields(text), " "))
+		p.text.Store(&line)
 	}
 }
 

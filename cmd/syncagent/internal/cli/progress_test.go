@@ -3,12 +3,17 @@ package cli
 import (
 	"context"
 	"errors"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/bubble"
 )
 
@@ -79,5 +84,26 @@ func TestProgressFollowsTheAgent(t *testing.T) {
 				t.Errorf("printed %q, want %s", got, want)
 			}
 		})
+	}
+}
+
+// A line that wraps could not be erased, and a host may choose its own name.
+func TestProgressTextIsOneSafeLine(t *testing.T) {
+	shown := clitest.OnTerminal(t, func(terminal *os.File) {
+		if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 40}); err != nil {
+			t.Fatal(err)
+		}
+		p := &Progress{w: terminal, doing: "waiting"}
+		p.SetText("for\nweb1")
+		p.print(2500 * time.Millisecond)
+		p.SetText("\033[2J" + strings.Repeat("ä", 40))
+		p.print(time.Minute)
+	})
+	lines := strings.Split(shown, "\r\033[K")
+	if len(lines) != 3 || lines[1] != "waiting, 2s: for web1" {
+		t.Fatalf("printed %q", shown)
+	}
+	if long := lines[2]; utf8.RuneCountInString(long) != 39 || !strings.HasSuffix(long, "ä...") || strings.Contains(long, "\033") {
+		t.Errorf("printed %q", long)
 	}
 }

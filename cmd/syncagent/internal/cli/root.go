@@ -16,22 +16,19 @@ func (env *Env) newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "syncagent",
 		Short: rootShort,
-		Long: `syncagent keeps small values in sync across hosts, and writes them to disk as files.
+		Long: `syncagent keeps small values in sync across hosts, and writes them to disk as files. An agent runs
+on every host. Each host can write what the policy allows, and all end up with the same data.`,
+		Example: `  # On web1: create a network, and install its configuration and admin key
+  syncagent init --fleet fleet --peer web1 --peer web2
+  install -m 0600 fleet/* /etc/syncagent/
 
-An agent runs on every host. Every host can write what the policy allows, and all hosts end up
-with the same data. To get started:
+  # On each other host, with a copy of fleet/syncagent.yaml
+  install -m 0600 syncagent.yaml /etc/syncagent/
 
-  syncagent init            on the first host: prints a token
-  syncagent join TOKEN      on every other host: prints a line for ` + "`syncagent acl admit`" + `
-  syncagent agent           on every host: runs the agent
-
-Every flag can also be set by an environment variable: SYNCAGENT_SOCKET for the global flag
---socket, SYNCAGENT_PUT_MODE for --mode of put, and so on. Flags override the environment, and
-the environment overrides the config file.
-
-Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
-4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet on as many hosts
-as requested, 8 partial failure, 9 a value has not arrived on this host, 130 interrupted.`,
+  # On every host: start the agent, and see who has joined
+  syncagent services enable
+  syncagent hosts`,
+		Annotations:       Manual("guide.md"),
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		PersistentPreRunE: env.prepare,
@@ -52,17 +49,17 @@ as requested, 8 partial failure, 9 a value has not arrived on this host, 130 int
 	root.SetFlagErrorFunc(env.flagFailure)
 	env.Program.AddCommands(env, root)
 	env.deriveArguments(root)
-	whole := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, words []string) {
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd == root {
 			env.printOverview(root)
 		} else {
-			whole(cmd, words)
+			printHelp(env.Stdout, cmd)
 		}
 	})
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.Short, help.Long, help.Run = "Show help for a command", "", nil
+	help.Annotations = Manual("reference.md#commands")
 	help.RunE = func(_ *cobra.Command, words []string) error {
 		cmd, rest, err := root.Find(words)
 		if err != nil {
@@ -72,7 +69,7 @@ as requested, 8 partial failure, 9 a value has not arrived on this host, 130 int
 			return cmd.Args(cmd, rest)
 		}
 		cmd.InitDefaultHelpFlag()
-		whole(cmd, nil) // also without a name: the overview is for --help
+		printHelp(env.Stdout, cmd) // also without a name: the overview is for --help
 		return nil
 	}
 	version := root.Flags().Bool("version", false, "print the version")

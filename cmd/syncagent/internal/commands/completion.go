@@ -17,16 +17,18 @@ func completionCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion SHELL",
 		Short: "Print a completion script for bash, zsh, fish or powershell",
-		Long: `Print a completion script for a shell.
+		Long: `Print a completion script for a shell. It also completes paths, which it reads from the agent.
+The packages install these scripts.`,
+		Example: `  source <(syncagent completion bash)
 
-  bash         source <(syncagent completion bash)
-  zsh          syncagent completion zsh > "${fpath[1]}/_syncagent"
-  fish         syncagent completion fish > ~/.config/fish/completions/syncagent.fish
-  powershell   syncagent completion powershell | Out-String | Invoke-Expression
+  syncagent completion zsh > "${fpath[1]}/_syncagent"
 
-The scripts also complete paths, which they read from the running agent.`,
-		ValidArgs: shells,
-		RunE:      cli.Run(env, runCompletion),
+  syncagent completion fish > ~/.config/fish/completions/syncagent.fish
+
+  syncagent completion powershell | Out-String | Invoke-Expression`,
+		Annotations: cli.Manual("install.md#packages"),
+		ValidArgs:   shells,
+		RunE:        cli.Run(env, runCompletion),
 	}
 }
 

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -22,13 +21,11 @@ func manpageCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "manpage DIR",
 		Short: "Write the manual pages to a directory",
-		Long: `Write the manual pages syncagent.1, syncagent-put.1 and so on to an existing directory. The
-packages install them. To install them for yourself:
-
-  mkdir -p ~/.local/share/man/man1 && syncagent manpage ~/.local/share/man/man1
-
-Their date is SOURCE_DATE_EPOCH if that is set, otherwise today.`,
-		RunE: cli.Run(env, runManpage),
+		Long: `Write the manual pages syncagent.1, syncagent-put.1 and so on to an existing directory. The packages
+install them. Their date is SOURCE_DATE_EPOCH if that is set, otherwise today.`,
+		Example:     `  mkdir -p ~/.local/share/man/man1 && syncagent manpage ~/.local/share/man/man1`,
+		Annotations: cli.Manual("install.md#packages"),
+		RunE:        cli.Run(env, runManpage),
 	}
 }
 
@@ -59,8 +56,11 @@ func manpage(cmd *cobra.Command, version string, date time.Time) []byte {
 	var b bytes.Buffer
 	name := pageName(cmd)
 	fmt.Fprintf(&b, ".TH %s 1 \"%s\" \"syncagent %s\" syncagent\n", strings.ToUpper(name), date.Format("Jan 2006"), roff(version))
-	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n.SH SYNOPSIS\n.B %s\n", roff(name), roff(cmd.Short), roff(cmd.UseLine()))
-	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s", roffText(cmp.Or(cmd.Long, cmd.Short+".")))
+	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n.SH SYNOPSIS\n.B %s\n", roff(name), roff(cmd.Short), roff(strings.Join(cli.UsageLines(cmd), "\n.br\n.B ")))
+	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s", roffText(cli.Description(cmd)))
+	if !cmd.HasParent() {
+		fmt.Fprintf(&b, ".PP\n%s", roffText(cli.Conventions))
+	}
 	if cmd.HasExample() {
 		fmt.Fprintf(&b, ".SH EXAMPLES\n%s", roffText(cmd.Example))
 	}
@@ -73,9 +73,7 @@ func manpage(cmd *cobra.Command, version string, date time.Time) []byte {
 	for _, sub := range cli.AllCommands(cmd)[1:] {
 		related = append(related, pageName(sub))
 	}
-	if len(related) > 0 {
-		fmt.Fprintf(&b, ".SH SEE ALSO\n%s(1)\n", roff(strings.Join(related, "(1), ")))
-	}
+	fmt.Fprintf(&b, ".SH SEE ALSO\n%s\n.PP\n%s(1)\n", roff(cli.ManualDir+cli.ManualLink(cmd)), roff(strings.Join(related, "(1), ")))
 	return b.Bytes()
 }
 

@@ -22,6 +22,8 @@ var ofHosts = strings.Fields(`agent backup cert compact config doctor init join 
 func Add(env *cli.Env, root *cobra.Command) {
 	root.Long = "This program is only a client: name an agent with --server. These commands need the program for\nLinux: " +
 		strings.Join(ofHosts, ", ") + ".\n\n" + root.Long
+	root.Example = "  syncagent ls /conf --server https://web1:7426 --ca ca.crt --key-file me.key"
+	root.Annotations = cli.Manual("remote.md")
 	section(root, "data", "Read and write:",
 		valuecmd.Put(env),
 		valuecmd.Get(env),

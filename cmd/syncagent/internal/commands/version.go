@@ -11,9 +11,11 @@ import (
 // versionCommand returns the command `syncagent version`.
 func versionCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		RunE:  cli.Run(env, runVersion),
+		Use:         "version",
+		Short:       "Print the version",
+		Example:     `  syncagent version`,
+		Annotations: cli.Manual("install.md#upgrade"),
+		RunE:        cli.Run(env, runVersion),
 	}
 }
 

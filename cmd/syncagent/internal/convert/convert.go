@@ -15,11 +15,9 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -49,7 +47,6 @@ type Value struct {
 // format is one that Read knows.
 type format struct {
 	name   string // of --format
-	from   string // what writes it, for the help
 	binary bool
 	is     func(*start) bool // reports whether an input begins like this; nil: the format has to be named
 	read   func(*bufio.Reader, func(*Value) error) error
@@ -58,14 +55,14 @@ type format struct {
 // formats are tried in this order.
 func formats() []format {
 	return []format{
-		{"tar", "tar -c DIR", true, isTar, readTar},
-		{"json", "syncagent export PREFIX -", false, isLines, readLines},
-		{"consul", "consul kv export PREFIX", false, isConsul, whole(readConsul)},
-		{"etcd", "etcdctl get --prefix PREFIX -w json", false, isEtcd, whole(readEtcd)},
-		{"kubernetes", "kubectl get secret,configmap -o json (or yaml)", false, isKubernetes, whole(readKubernetes)},
-		{"vault", "vault kv get -format=json PATH", false, isVault, whole(readVault)},
-		{"env", "lines NAME=VALUE; only with --format", false, nil, whole(readEnv)},
-		{"yaml", "names and values in YAML or JSON; only with --format", false, nil, whole(readYAML)},
+		{"tar", true, isTar, readTar},
+		{"json", false, isLines, readLines},
+		{"consul", false, isConsul, whole(readConsul)},
+		{"etcd", false, isEtcd, whole(readEtcd)},
+		{"kubernetes", false, isKubernetes, whole(readKubernetes)},
+		{"vault", false, isVault, whole(readVault)},
+		{"env", false, nil, whole(readEnv)},
+		{"yaml", false, nil, whole(readYAML)},
 	}
 }
 
@@ -75,15 +72,6 @@ func Names() (names []string) {
 		names = append(names, f.name)
 	}
 	return names
-}
-
-// Help returns a line for each format.
-func Help() string {
-	var b strings.Builder
-	for _, f := range formats() {
-		fmt.Fprintf(&b, "  %-12s %s\n", f.name, f.from)
-	}
-	return b.String()
 }
 
 // shortLine has room for a JSON line with a value of up to 256 KiB, and for what tells a format.

@@ -32,30 +32,17 @@ func Backup(env *cli.Env) *cobra.Command {
 		Use:        "backup FILE|-",
 		SuggestFor: []string{"snapshot", "dump", "save"},
 		Short:      "Back up everything this agent holds",
-		Long: `Back up everything this agent holds to one compressed file: a snapshot with history and policies.
-Writes continue during the backup. "-" is standard output. The backup contains no keys, and only
-what the agent may read: keep copies of identity.key and admin.key elsewhere.
+		Long: `Back up all values that this agent may read, with their history and the policies, to one compressed
+file with mode 0600. "-" is standard output. Writes continue meanwhile.
 
-You do not need a backup to replace a single host: it fetches everything from the others.
-A backup is for disaster recovery, after all hosts are lost.
+The backup has no keys: keep copies of identity.key and admin.key elsewhere.`,
+		Example: `  # One file for each day
+  syncagent backup /var/backups/syncagent-$(date +%F)
 
-With --recipient age1... the file is encrypted for that age identity (age-keygen makes
-one). Otherwise anyone with the file can read the values; its mode is 0600.
-
-The file records what it does not cover. The command warns if this host may not read everything.
-It exits with 8 and leaves an earlier FILE unchanged if a value that this host may read has not
-arrived, or if an empty backup would replace one with values. --partial accepts all three.
-
-If this host has given up waiting for a value, and its author is retired, the command only warns.
-The first time, it keeps the earlier file as FILE.before-loss-TIME.
-
-If a value is damaged on this host, the backup is written without it, the command names its path,
-and the exit code is 8. Back up again when this host has fetched the value, or on another host. An
-incomplete backup keeps the file that it replaces as FILE.before-damage, unless that exists.
-
-syncagent restore-backup restores a backup. With --dry-run, it only verifies the file.`,
-		Example: "  syncagent backup /var/backups/syncagent-$(date +%F)",
-		RunE:    cli.RunWith(env, runBackup, &o),
+  # Encrypted for an age recipient
+  syncagent backup /var/backups/syncagent.age --recipient age1...`,
+		Annotations: cli.Manual("recovery.md#back-up-the-data-and-the-admin-key"),
+		RunE:        cli.RunWith(env, runBackup, &o),
 	}
 	cmd.Flags().StringArrayVar(&o.recipients, "recipient", nil, "encrypt for the age recipient `AGE1...`; may be repeated")
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that lacks values or is empty, and replace FILE with it")

@@ -22,16 +22,9 @@ func Compact(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"gc", "vacuum", "prune", "defrag", "clean"},
 		Short:      "Free the disk space of replaced and deleted values now",
 		Long: `Free the disk space of replaced and deleted values now. Agents do this automatically; the command
-is only useful before you retire a host.
-
-Each agent compacts the writes that were made through it. All hosts then delete the old data.
-Versions within the retention time of this agent (store.history) stay. The command prints how
-much it frees; with --dry-run it only prints that. These figures leave out the values;
-syncagent status has the size of the data directory.
-
-The files of the store may not shrink at once. To rewrite them, run syncagent doctor --scrub and
-restart the agent.`,
-		RunE: cli.RunWith(env, runCompact, &o),
+is only useful before you retire a host.`,
+		Example: `  syncagent compact --dry-run`,
+		RunE:    cli.RunWith(env, runCompact, &o),
 	}
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would be dropped, but change nothing")
 	return cmd

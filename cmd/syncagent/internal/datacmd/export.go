@@ -38,28 +38,16 @@ func Export(env *cli.Env) *cobra.Command {
 		Use:        "export PREFIX DEST",
 		SuggestFor: []string{"download"},
 		Short:      "Export values to a directory, a tar file or JSON lines",
-		Long: `Copy everything below PREFIX to DEST: a new or empty directory, a tar file (.tar, .tar.gz or
-.tgz) or JSON lines (.json or .jsonl). "-" is standard output, with JSON lines unless
---format says tar.
+		Long: `Copy everything below PREFIX to DEST: a new or empty directory, a tar file (.tar, .tar.gz, .tgz) or
+JSON lines (.json, .jsonl, or "-" for standard output). It is not a backup: it has no history.`,
+		Example: `  # To a tar file, which "syncagent import" reads back
+  syncagent export /certs certs.tar.gz
 
-Names are relative to PREFIX, so that "import DEST PREFIX" restores the values. Files get the
-mode of their value, or 0600 if it has none. Importing a directory back makes such values private;
-a tar file and JSON lines keep them as they are. A path with other paths below it cannot be a
-file: in a directory or tar file it is left out and reported, and the exit code is 8.
+  # As environment variables, for EnvironmentFile= of systemd
+  syncagent export /app /etc/app.env --format env
 
---format env writes NAME="VALUE" for EnvironmentFile= of systemd, or for a shell. In the names,
-/ . and - become _. Values that cannot be variables are left out and reported in the same way.
-
-An export is not a backup: it has no history, authors or expiry times. It warns if this host may not
-read all of PREFIX, and writes nothing if values have not arrived yet (exit code 9); --partial accepts
-both. An existing file keeps its owner. If PREFIX never had a value, the file is not overwritten
-(exit code 3).
-
-With --backup, read the values from a backup instead of the agent. This works on any host,
-whatever its permissions. Use it to restore older values: export them, check them, and import them
-again. If the backup does not cover all of PREFIX, nothing is written and the exit code is 8;
---partial exports the part that it has. Damaged values are reported, and the exit code is 8.
-A backup of another network, or one whose policy no admin of this host has signed, needs --foreign.`,
+  # Take old values from a backup
+  syncagent export /certs old.tar --backup /var/backups/syncagent`,
 		RunE: cli.RunWith(env, runExport, &o),
 	}
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")

@@ -23,60 +23,6 @@ import (
 	"syncagent/internal/shell"
 )
 
-var importHelp = `Import the files of a directory: DIR/a/b becomes PREFIX/a/b. Files that have not changed are
-not written again, unless their value would expire. A large import is split into atomic writes of
-at most 1,000 files, and each file over 256 KiB is written separately.
-
-Import also reads the output of these commands, plain or compressed with gzip, bzip2 or zstd. "-"
-is standard input. The format is detected, or given with --format:
-
-` + convert.Help() + `
-File permissions are stored as the mode of the value, for example 0600 or 0755. Import ignores
-0644 and 0664, which new files get by default, and 0666 and 0777, which file systems without
-permissions report. The path then keeps its mode; if it has none, mirrors use their file_mode.
-0775 counts as 0755. An archive from git only says which files are executable. A warning names
-the paths whose mode becomes wider, and the public ones that become private. Values from Vault
-and from kubectl's Secrets get 0600 if the path has no mode. --mode sets one mode for all values.
-
-The permissions of a private directory, or of a private env or YAML file, are not stored. Import
-warns about such values, and --diff hides their content. --mode 0600 keeps them private.
-
-Special files, files over the agent's limits.value and names that cannot be paths are left out
-and reported, and the exit code is 8. So are symbolic links in DIR without --follow-links.
-
---include and --exclude select files by patterns, as in syncagent mirror. Version control such
-as .git and temporary files of common tools are left out unless --include names them or PREFIX
-has them already. So are the copies in ..data and the dated directories of a Kubernetes Secret or
-ConfigMap volume. Import such a volume as VOLUME/..data, or with --follow-links.
-
---delete also deletes the paths below PREFIX that are not in DIR. It keeps the paths of files
-that could not be read or stored. It writes nothing if PREFIX has other paths that this host may
-not read or has not received yet; exclude their directory to import the rest.
-
---delete refuses an input that looks like the stored tree at another depth, for example because
-DIR is one level too high or PREFIX is too short. Nothing is deleted, and if the input is a
-directory, nothing is written. -y overrides this. The check cannot catch every wrong directory,
-so use "set -u" in scripts, and preview changes with --diff.
-
-After --wait, the import compares PREFIX with the input again. If a path differs because of an
-earlier write that the import had not seen, the exit code is 7: repeat the command. Later writes
-only cause a warning.
-
-If a tar file is truncated, its first files may be written (exit code 8), but nothing is deleted.
-JSON lines have no end marker: input that stops after a line looks complete, and --delete removes
-the remaining paths. The same happens if tar skips files that it cannot read. With --delete, write
-such input to a file first, and import it only if the command that made it has succeeded.
-
-If a path appears twice, the last value wins. An object in JSON lines can be up to 128 MiB, enough
-for a value of 95 MiB; use a tar file for larger ones.
-
---diff prints the changes as "syncagent diff" does, and writes nothing. It fails if this host
-cannot tell what one of the paths holds.
-
---watch continues after the import and follows all changes in DIR, like a mirror with
---mode push --preserve-mode. It keeps a marker file in DIR. The agent signs these writes, so
-it cannot be used with --key.`
-
 // importFormats are those of --format.
 var importFormats = append([]string{formatDir}, convert.Names()...)
 
@@ -94,7 +40,19 @@ func Import(env *cli.Env) *cobra.Command {
 		Use:        "import FILE|DIR|- PREFIX",
 		SuggestFor: []string{"upload", "load", "publish"},
 		Short:      "Import a directory, a tar file or the export of another store",
-		Long:       importHelp,
+		Long: `Store the files of a directory: DIR/a/b becomes PREFIX/a/b. Only changed files are written.
+FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes or Vault.`,
+		Example: `  # See what a deploy would change
+  syncagent import ./conf /conf --delete --diff
+
+  # Deploy it, and wait until all hosts have reloaded
+  syncagent import ./conf /conf --delete --wait all --for triggered
+
+  # Publish a certificate of certbot, whose files are links
+  syncagent import /etc/letsencrypt/live/www /certs/web --follow-links
+
+  # Take over the keys of Consul
+  consul kv export app/ | syncagent import - /`,
 		Args: func(cmd *cobra.Command, words []string) error {
 			if len(words) > 2 {
 				return cli.Usagef("import reads one directory or file, not %d", len(words)-1).
@@ -122,6 +80,7 @@ func Import(env *cli.Env) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("watch", "mode")
 	o.AddKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
+	cli.GroupFlags(cmd, "the input", "follow-links", "include", "exclude", "format")
 	return cmd
 }
 

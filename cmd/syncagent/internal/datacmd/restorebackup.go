@@ -39,35 +39,13 @@ func RestoreBackup(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE|-",
 		Short: "Restore a stopped agent's store from a backup",
-		Long: `Restore a stopped agent's store from a backup; "-" is standard input. The data directory must be
-empty. Every signature and hash is verified, and the result is compared with what the agent
-showed. Values that are left out are named, with the reason. If one is damaged or missing, the rest
-is restored and the exit code is 8.
+		Long: `Verify a backup, and restore it into the empty data directory of a stopped agent. Use this only after
+the loss of all hosts: if one is left, a new host gets everything from it.`,
+		Example: `  # Verify a backup; this needs no agent or configuration
+  syncagent restore-backup /safe/backup --dry-run
 
-If this host would drop values that the backup holds, usually because it may not read them,
-nothing is written and the exit code is 6. Give it read access with --group, or accept the loss
-with --drop. The command warns if the backup does not cover all paths. --dry-run exits with 8 if
-the host that made the backup was still waiting for values. --partial accepts both.
-
-Take a damaged or missing value from another backup. A value that is dated ahead of this host's
-clock appears when the clock is set. If the policy does not allow its author, compare admins in
-the configuration with those of the network.
-
-The command needs about 200 bytes of memory for each version. If the policy has invitations, a
-restore also needs disk space for an uncompressed copy of the backup. A data directory that has
-only chunks counts as empty; they are kept as chunks.before-restore-TIME.
-
-Use this only after the loss of all hosts. If one is left, join and admit the new host instead:
-it then also gets later writes. To restore older values in a running network, see
-` + "`syncagent export --backup`" + `.
-
-The host first needs an identity and a configuration for the backup's network: its old ones,
-or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints. With --admin-key,
---dry-run prints a new token, and restore-backup admits an identity that the backup's policy
-does not have. If the backup is older than that key, add --new-admin to both.
-
-If your fleet shares one configuration file, install it and run ` + "`syncagent config prepare`" + ` instead of join.
-If --group does not make the host a member, it also joins @hosts, or else gets a peer rule.`,
+  # Restore it on a host that has the network's configuration and a new identity
+  syncagent restore-backup /safe/backup --admin-key /safe/admin.key`,
 		RunE: cli.RunWith(env, runRestoreBackup, &o),
 	}
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")

@@ -34,15 +34,10 @@ func AgentOf(env *cli.Env, newAgent func(agent.Config, agent.Options) (*agent.Ag
 		Use:        "agent",
 		SuggestFor: []string{"run", "start", "server", "serve", "daemon", "up"},
 		Short:      "Run the agent",
-		Long: `Run this host's agent in the foreground until SIGTERM or SIGINT.
-
-Under systemd, use Type=notify and WatchdogSec: the agent reports when it is ready and that
-it is alive. For other supervisors, --ready-fd N writes a line to file descriptor N when it
-is ready. SIGHUP reloads the configuration, like syncagent reload.
-
-On a host with systemd, root cannot run the agent on a store that belongs to the user
-syncagent: the agent's unit could not open the files afterwards.`,
-		RunE: cli.RunWith(env, runAgent, &o),
+		Long: `Run this host's agent in the foreground until SIGTERM or SIGINT. SIGHUP reloads the configuration.
+With the package, use "systemctl enable --now syncagent" instead.`,
+		Example: `  syncagent agent --config /etc/syncagent/syncagent.yaml`,
+		RunE:    cli.RunWith(env, runAgent, &o),
 	}
 	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")
 	cmd.Flags().BoolVar(&o.supervised, "supervised", false, "exit if only a restart by the service manager can make a replaced directory writable")

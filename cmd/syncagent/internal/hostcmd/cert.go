@@ -34,15 +34,14 @@ func Cert() *cobra.Command {
 		Use:        "cert",
 		SuggestFor: []string{"tls"},
 		Short:      "Create certificates for the API over TLS",
-		Long: `Create certificates for the API over mutual TLS, if you have no certificate authority (CA):
+		Long: `Create certificates for the API over mutual TLS, if you have no certificate authority (CA).
 
-  syncagent cert server                    for this host: api.tls.cert and api.tls.key
-  syncagent cert server web2 10.0.0.5      for another agent, by the same authority
-  syncagent cert client grafana            for a client that rules call cn:grafana
-  syncagent cert client --key deploy.key   for an identity key, which needs no authority
-
-The first one also creates the authority, ca.crt and ca.key. Clients need ca.crt; do not keep
-ca.key on the hosts. Keys get mode 0600. Existing files are only overwritten with --renew.`,
+Clients need ca.crt; do not keep ca.key on the hosts. Keys get mode 0600. Existing files are only
+overwritten with --renew.`,
+		Example: `  # An authority, a certificate for this host, and one for a client
+  syncagent cert server
+  syncagent cert client grafana`,
+		Annotations: cli.Manual("api.md#over-tls"),
 	}
 }
 

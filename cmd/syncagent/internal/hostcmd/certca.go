@@ -15,9 +15,11 @@ import (
 func CertCA(env *cli.Env) *cobra.Command {
 	var o certOptions
 	cmd := &cobra.Command{
-		Use:   "ca",
-		Short: "Create a certificate authority: ca.crt and ca.key",
-		RunE:  cli.RunWith(env, runCertCA, &o),
+		Use:         "ca",
+		Short:       "Create a certificate authority: ca.crt and ca.key",
+		Example:     `  syncagent cert ca --dir certs --name example`,
+		Annotations: cli.Manual("api.md#over-tls"),
+		RunE:        cli.RunWith(env, runCertCA, &o),
 	}
 	o.add(cmd, "3650d")
 	cmd.Flags().StringVar(&o.name, "name", authorityName, "`NAME` of the authority")

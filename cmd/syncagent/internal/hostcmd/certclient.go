@@ -22,14 +22,13 @@ func CertClient(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "client NAME | --key FILE",
 		Short: "Create a client certificate for a name or an identity key",
-		Long: `Create a client certificate: NAME.crt and NAME.key. In the policy, the client is cn:NAME; it
-can be given read access there, and write access in an agent's local_rules. NAME may also be
-a SPIFFE ID, spiffe://DOMAIN/PATH; the files are then named after its last segment.
+		Long: `Create a client certificate: NAME.crt and NAME.key. The policy and local_rules call the client
+cn:NAME. With --key, create a self-signed certificate for an identity key, with its permissions.`,
+		Example: `  # A certificate that expires after 30 days
+  syncagent cert client ci --expires 30d
 
-With --key, create a self-signed certificate for the identity key in FILE. The client then
-has that identity's permissions. Only the .crt file is written.
-
-With --renew, replace the files. They keep their owner, and an identity key stays as it is.`,
+  # For an identity key, which needs no authority
+  syncagent cert client --key deploy.key`,
 		Args: cli.Args(1),
 		RunE: cli.RunWith(env, runCertClient, &o),
 	}

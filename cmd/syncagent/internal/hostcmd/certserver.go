@@ -24,14 +24,13 @@ func CertServer(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server [HOST...]",
 		Short: "Create a server certificate for an agent: server.crt and server.key",
-		Long: `Create a server certificate for an agent: server.crt and server.key. Clients can reach the
-agent at the given DNS names and IP addresses; without any, at those of this host.
+		Long: `Create a server certificate for an agent: server.crt and server.key. It is valid for the given DNS
+names and IP addresses, or else for those of this host.`,
+		Example: `  # For another host
+  syncagent cert server web2 10.0.0.5 --dir certs
 
-If --dir has no authority yet and --ca names none, the command creates one there first.
-
-With --renew, replace the two files with a new certificate and key. The certificate keeps the
-names of the old one unless you give others. Both files keep their owner, and a running agent
-uses them without a restart.`,
+  # Renew it; a running agent uses the new files without a restart
+  syncagent cert server --renew --dir certs`,
 		RunE: cli.RunWith(env, runCertServer, &o),
 	}
 	o.add(cmd, "365d")

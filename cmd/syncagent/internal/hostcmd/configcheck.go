@@ -30,23 +30,13 @@ func ConfigCheck(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration and list all errors",
-		Long: `Validate the configuration and list all errors at once, including those in the files of
-triggers_dir. Run it as a user who can read these files. The agent itself skips invalid
-trigger files and raises an alarm.
+		Long: `Validate the configuration, and list all errors at once. Warn of anything that would keep the agent
+from starting, joining or writing its files.`,
+		Example: `  # On a build machine, before you ship the file
+  syncagent config check --config syncagent.yaml
 
-Missing files and addresses of the API are reported on standard error. They are not errors:
-the agent starts without that part. Settings of mirrors and templates that have no effect
-get a warning.
-
-Run as root on a host with the package, it also checks that the user syncagent can read the
-files. An unreadable configuration or trigger is an error; other files count as missing. It warns
-of each directory of a mirror or template that the agent's unit cannot write; --strict then fails.
-
-It also reports anything that would keep the agent from starting or joining: no network, a missing
-or unusable identity, a port in use, data from another network, an expired invitation, no peer to
-get the policy from, or other hosts rejecting the running agent.
-A build machine has no identity, so these are warnings. With --strict they are errors: use that on
-the host itself.`,
+  # On the host itself, where the warnings count as errors
+  syncagent config check --strict`,
 		RunE: cli.RunWith(env, runConfigCheck, &o),
 	}
 	cmd.Flags().BoolVar(&o.strict, "strict", false, "fail if the agent of this host could not start, be admitted or write its files")

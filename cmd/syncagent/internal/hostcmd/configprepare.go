@@ -19,13 +19,10 @@ func ConfigPrepare(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "prepare",
 		Short: "Run the setup steps that need root before the agent starts",
-		Long: `The agent's unit runs this as root before each start and reload. It lets the user syncagent
-read the configuration and the invitation file. If the configuration has an invitation and the
-host has no identity yet, it generates one.
-
-The exit code says whether to start the agent: it is 3 on a host that has neither a network nor an
-identity, and otherwise 0. Problems are warnings, because the agent then fails with the reason.`,
-		RunE: cli.Run(env, runConfigPrepare),
+		Long: `Let the user syncagent read the configuration and the invitation file, and generate an identity if
+an invited host has none. The agent's unit runs this as root before each start and reload.`,
+		Example: `  syncagent config prepare`,
+		RunE:    cli.Run(env, runConfigPrepare),
 	}
 }
 

@@ -21,13 +21,11 @@ func ConfigShow(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Print the effective settings and their origin",
-		Long: `Print the effective settings: environment variables override the file, the file overrides the
-defaults. The environment is that of this command; the agent's may differ. An invitation
-is never printed.
-
-With --origin, print one setting per line with its origin: a line of the file, a variable
-or the default.`,
-		RunE: cli.RunWith(env, runConfigShow, &o),
+		Long: `Print the effective settings: environment variables override the file, and the file overrides the
+defaults. The environment is that of this command; the agent's may differ.`,
+		Example:     `  syncagent config show --origin`,
+		Annotations: cli.Manual("reference.md#configuration"),
+		RunE:        cli.RunWith(env, runConfigShow, &o),
 	}
 	cmd.Flags().BoolVar(&o.origin, "origin", false, "print where each setting comes from")
 	return cmd

@@ -17,8 +17,11 @@ func ID(env *cli.Env) *cobra.Command {
 		Use:        "id",
 		SuggestFor: []string{"whoami", "identity"},
 		Short:      "Print the identity and addresses of this agent",
-		Long:       "Print the identity of this agent and the addresses on which it listens. If the agent does not\nrun, these are the addresses in the configuration. An invited host prints its name in the\npolicy, which {self} stands for.",
-		RunE:       cli.Run(env, runID),
+		Long: `Print the identity of this agent and the addresses on which it listens, or those of the configuration
+if it does not run. An invited host prints its full name in the policy, which {self} stands for.`,
+		Example:     `  syncagent id`,
+		Annotations: cli.Manual("admin-keys.md#which-key-is-which"),
+		RunE:        cli.Run(env, runID),
 	}
 }
 

@@ -25,12 +25,12 @@ func IDNew(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new [NAME]",
 		Short: "Create an identity key for a client",
-		Long: `Create an identity key for a client that signs its own writes. Use it with --key of put, rm,
-batch and import.
-
-With NAME, the last line on stdout is the argument for ` + "`syncagent acl admit`" + `. Add --group ''
-there to give the key only the permissions that the policy grants to its name.`,
-		RunE: cli.RunWith(env, runIDNew, &o),
+		Long: `Create a key for a person or job that signs its own writes with --key, or a new admin key. With NAME,
+the last line on standard output is the argument for "syncagent acl admit".`,
+		Example: `  # Write ci.key, and admit it with only the permissions that the policy grants to its name
+  syncagent acl admit "$(syncagent id new ci)" --group ''`,
+		Annotations: cli.Manual("policy.md#give-a-user-or-a-ci-job-its-own-key"),
+		RunE:        cli.RunWith(env, runIDNew, &o),
 	}
 	cmd.Flags().StringVar(&o.out, "out", "", "write the private key to `FILE` (default: NAME.key, else client.key)")
 	return cmd

@@ -32,27 +32,20 @@ func Init(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new network with this host as its first member",
-		Long: `Create a new network with this host as its first member. This creates an identity, an admin
-key, a policy and a configuration. The last line on stdout is a join token for the other
-hosts. The token is not secret.
+		Long: `Create a new network, with an admin key and a first policy that lets every host read and write
+everything. Anyone with admin.key controls the network: keep a copy in a safe place.`,
+		Example: `  # One secret configuration file for all hosts, made on any machine
+  syncagent init --fleet fleet --peer web1 --peer web2
 
-The first policy lets every admitted host read and write everything; policy.txt explains how to
-restrict it. Anyone with admin.key controls the policy: keep a copy of it in a safe place.
-
-Running init again changes nothing and prints a new token. If this host was part of a network
-and only its configuration is missing, init explains how to join that network again.
-
-With --fleet DIR, init creates a network without a first member, on any machine and offline. It
-writes DIR/admin.key, and one DIR/syncagent.yaml for all hosts, with the first policy and an
-invitation. Copy that file to /etc/syncagent on each host and start the agent, in any order. The
-file is a secret: anyone who has it can add a host. Such hosts are permanent: they stay members,
-and --wait all waits for them, until they are retired. See docs/fleet.md.`,
-		Example: "  syncagent init --name web1\n  syncagent init --fleet fleet --peer web1 --peer web2",
-		RunE:    cli.RunWith(env, runInit, &o),
+  # Or make this host the first member, and print a token for "syncagent join"
+  syncagent init --name web1`,
+		RunE: cli.RunWith(env, runInit, &o),
 	}
 	o.add(cmd)
 	o.fleet.add(cmd)
 	cmd.Flags().StringSliceVar(&o.admins, "admin", nil, "`PUBKEY` (12D3KooW...) of another admin")
+	cli.GroupFlags(cmd, "the first member", "dir", "name", "listen", "http", "services")
+	cli.GroupFlags(cmd, "a fleet", "fleet", "peer", "until", "hosts", "group", "policy", "no-invitation")
 	return cmd
 }
 

@@ -38,20 +38,13 @@ func Join(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join TOKEN|@FILE|-",
 		Short: "Join a network",
-		Long: `Join the network of TOKEN, which syncagent init or syncagent token printed on another host.
-This creates an identity and a configuration. The last line on stdout is this host's identity
-line: pass it to ` + "`syncagent acl admit`" + ` on the host with the admin key.
+		Long: `Create an identity and a configuration for an existing network. With a token, an admin then has to
+admit this host. With an invitation, nobody has to; it is a secret, so pass it as @FILE or "-".`,
+		Example: `  # With a token from "syncagent token"; prints the line for "syncagent acl admit"
+  syncagent join TOKEN --name web2
 
-With an invitation from ` + "`syncagent acl invite`" + `, no admin has to admit the host. An invitation is
-a secret: pass it as @FILE, or as - on standard input. FILE may also be the configuration that
-` + "`syncagent init --fleet`" + ` wrote: join takes its network, invitation, first policy and bootstrap list,
-and no other setting.
-
-With --services, join also starts the agent, and the host runs the services of its groups.
-
-Run join again to add the addresses of --peer or of a newer token, or to replace a missing
-configuration or identity. Everything else stays. It prints the identity line again; a new
-identity can have another --name.`,
+  # With an invitation; start the agent, and wait for the files of its group
+  syncagent join @/run/invitation --services --wait`,
 		Args: cli.Args(-1, "TOKEN"),
 		RunE: cli.RunWith(env, runJoin, &o),
 	}

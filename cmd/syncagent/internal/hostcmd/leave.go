@@ -25,23 +25,10 @@ func Leave(env *cli.Env) *cobra.Command {
 		Use:        "leave",
 		SuggestFor: []string{"drain", "decommission"},
 		Short:      "Hand over this host's values before you decommission it",
-		Long: `Drain this host before you decommission or wipe it. The command waits until the remaining hosts
-have the policy and every value that is stored here, for up to a minute or --timeout. An invited
-host then frees its place, and --wait all no longer waits for it. Exit code 0 means that other
-hosts have confirmed all of this. Stop local writers first, and the agent afterwards.
-
-The exit code is 7 if no other host may read a value, or if all its readers are offline, behind or
-also leaving. --drop accepts the loss of these values.
-
-In the remaining time, the host compacts its writes, which no other host can do for it. That
-does not affect the exit code.
-
-After a successful leave, this host does not count as a replica until its agent restarts.
-
-A normal shutdown also hands over the latest writes, but waits only three seconds. The host stays
-a member, and takes its place again when its agent starts. To remove it permanently, use
-` + "`syncagent acl retire`.",
-		RunE: cli.RunWith(env, runLeave, &o),
+		Long: `Drain this host before you wipe it: wait until other hosts have the policy and every value that is
+stored here, or exit with 7. Stop local writers first, and the agent afterwards.`,
+		Example: `  syncagent leave --timeout 5m`,
+		RunE:    cli.RunWith(env, runLeave, &o),
 	}
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "leave even if values or the policy may be on no other host")
 	return cmd

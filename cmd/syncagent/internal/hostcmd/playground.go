@@ -39,12 +39,11 @@ func Playground(env *cli.Env) *cobra.Command {
 		Use:        "playground",
 		SuggestFor: []string{"demo", "dev", "sandbox", "try"},
 		Short:      "Try syncagent: start three agents on this machine",
-		Long: `Try syncagent: start three agents on this machine.
-
-They form a network of their own on loopback, in a temporary directory, and each keeps a
-directory of files equal to the store. The command prints what to try. Ctrl-C stops the agents
-and removes the directory.`,
-		RunE: cli.Run(env, runPlayground),
+		Long: `Try syncagent: start three agents on loopback, each with a mirror in a temporary directory. The
+command prints what to try. Ctrl-C stops the agents and removes the directory.`,
+		Example:     `  syncagent playground`,
+		Annotations: cli.Manual("concepts.md"),
+		RunE:        cli.Run(env, runPlayground),
 	}
 }
 

@@ -20,18 +20,12 @@ func Reload(env *cli.Env) *cobra.Command {
 		Use:        "reload",
 		SuggestFor: []string{"restart"},
 		Short:      "Reload the agent's configuration",
-		Long: `Reload the configuration of the running agent.
+		Long: `Make the running agent read its configuration again, and the files that it refers to. If it has an
+error, nothing changes. These settings take effect; the output names others that need a restart:
 
-These settings take effect without a restart. Files that they refer to are read again:
-
-  ` + strings.Join(cli.Wrap(strings.Join(config.Reloadable(), ", "), 90), "\n  ") + `
-
-The output names other changed settings, which need a restart, and the mirrors, triggers and local
-rules that were removed. Unchanged mirrors and templates keep running, as do their commands.
-
-If the new configuration has an error or another network, nothing changes, and an alarm stays
-until a reload succeeds.`,
-		RunE: cli.Run(env, runReload),
+  ` + strings.Join(cli.Wrap(strings.Join(config.Reloadable(), ", "), 90), "\n"),
+		Example: `  syncagent reload`,
+		RunE:    cli.Run(env, runReload),
 	}
 }
 

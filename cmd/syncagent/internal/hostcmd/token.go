@@ -28,12 +28,10 @@ func Token(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
 		Short: "Print a token with which other hosts can join",
-		Long: `Print a token with which other hosts can join. It can be used any number of times until it
-expires, and is not secret: it contains the network ID, the public keys of the admins, and
-the addresses of several members. A host that joined has no permissions until it is admitted.
-
-Any current admin key can sign it. The default is admin.key beside the configuration.`,
-		RunE: cli.RunWith(env, runToken, &o),
+		Long: `Print a token with which any number of hosts can join until it expires. It is not secret: a host
+that has joined has no permissions until you admit it.`,
+		Example: `  syncagent token --expires 7d`,
+		RunE:    cli.RunWith(env, runToken, &o),
 	}
 	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`, or until that time")
 	AddPeerFlag(cmd, &o.peers)

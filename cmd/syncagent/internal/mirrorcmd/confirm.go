@@ -23,43 +23,12 @@ func Confirm(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm NAME",
 		Short: "Approve held removals, or force a stopped change",
-		Long: `Apply the changes that a mirror on this host is holding back. NAME is the mirror's name in the
-configuration, or its prefix if it has no name. For a mirror service, use the name given to
---service. The directory works for both. If NAME fits several mirrors that have something to
-confirm, the command refuses it.
+		Long: `Apply what a mirror on this host is holding back: the removal of many files, or a change that was
+refused, stopped or waits for its wave. A forced change skips the check, and is not rolled back.
 
-A mirror holds removals, and reports that in status, if
-
-  - all or more than max_delete of its files would be removed at once
-  - all files of a directory that it publishes are missing, or a mount below it has changed
-  - the policy no longer lets this host read the files
-  - paths were deleted, and data_dir was lost since
-
-Thousands of deletes take several writes, so a mirror can remove up to max_delete of its files
-before it holds the rest. Large removals within ten seconds of each other count as one.
-
-Confirm also forces a change that a command has refused, that another host has stopped, or that
-waits for its turn in the waves. It skips the check, and the change is not rolled back.
-
-In four more cases, confirm acts on this host only:
-
-  - A change waits because there is no disk space for one of its large files. Confirm applies it
-    without that file. The check and the waves still apply.
-  - A local edit stays, or an emptied directory stays empty, because the check passes that way and
-    fails with the stored files. Confirm restores the stored files.
-  - A template keeps expired values in its lists during a network partition. Confirm drops them.
-  - A template has values that this host may no longer read. Confirm renders it without them. If
-    the template needs them, confirm asks, and then removes the whole file.
-
-With --all-hosts, all other hosts confirm the same removals and force the same change, even if this
-host is still testing it. Offline hosts do so when they return. This host needs write permission
-for the paths. Paths that are deleted again later need another confirmation.
-
-The command prints everything that it has confirmed. If several things are waiting, and one is a
-change that is refused, stopped or on trial, it lists them and asks first. In a script, pass -y.
-
-If you have permanently stopped a "syncagent mirror" or "syncagent render --follow" on this host,
-confirm clears its alarm, and nothing waits for it any longer.`,
+NAME is the mirror's name in the configuration or for --service, or its directory.`,
+		Example: `  # The mass delete was intended: remove the files on all hosts
+  syncagent mirror confirm www --all-hosts`,
 		RunE: cli.RunWith(env, runConfirm, &o),
 	}
 	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removals and force the change on all hosts")

@@ -40,6 +40,12 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal, which records the written files (default: $XDG_STATE_HOME/syncagent)")
 	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror is ending permanently, so that --wait no longer expects it")
 	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
+	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "conflict-copy", "drift")
+	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "strict-expiry")
+	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete")
+	cli.GroupFlags(cmd, "commands", "check", "check-in-place", "on-change", "rollback", "probe", "command-timeout", "debounce", "splay", "triggers-dir")
+	cli.GroupFlags(cmd, "waves", "waves", "hold", "share-output")
+	cli.GroupFlags(cmd, "containers and your own units", "state-dir", "sign-off")
 }
 
 // settingFlag adds the flag of a setting. What it points to is the default.

@@ -67,73 +67,19 @@ func Mirror(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mirror PREFIX DIR",
 		Short: "Keep a directory equal to a prefix",
-		Long: `Keep the files in DIR equal to the values at and below PREFIX. With PREFIX /certs,
-/certs/web/tls.key becomes DIR/web/tls.key. Each file always has the complete content of one
-version. The mirror removes only files that it wrote. By default it reverts local edits to them;
-see --drift. {self} in PREFIX and DIR stands for the name of this host in the policy.
+		Long: `Keep the files in DIR equal to the values at and below PREFIX, and run commands when they change.
+The mirror runs until it is interrupted, and removes only files that it wrote.`,
+		Example: `  # See what would be written
+  syncagent mirror /conf /srv/conf --dry-run
 
-To mirror a single value, give its path as PREFIX. DIR is then the file, such as /etc/ssl/tls.key,
-or the directory for it. In mode pull without --swap directory, other mirrors can use the same
-directory.
+  # Give nginx its certificates from now on, as a systemd service
+  syncagent mirror /certs/web /etc/ssl/web --service web --file-mode 0600 --on-change 'systemctl reload-or-restart nginx'
 
-With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
-and deletes the paths of removed files. --mode both is a two-way sync. In a conflict the later
-write wins, and "syncagent status" shows where to find the losing version. At the first run, the
-store wins over existing files, which are backed up for 30 days.
+  # Test each change on one host first, and roll it back if it fails
+  syncagent mirror /config/nginx /etc/nginx --service nginx --waves 1,10%,all --check 'nginx -t' --on-change 'systemctl reload nginx' --rollback
 
-An existing file keeps its owner, group and mode, unless its value or a flag sets them.
-
-The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
-
-  6   if all files would be removed, or more than half (and more than 20), or if files
-      disappeared from the store without a known deletion
-  8   if some paths cannot be written as files
-  9   if values have not arrived on this host yet
-
-With --waves, --once takes only what running mirrors with the same waves have passed, and warns of
-the rest. It exits with 6 if a change is stopped, none of them answers, and DIR has no files yet.
-
---dry-run prints what --once would do:
-
-  write, remove   update a file
-  replace         overwrite a file of another tool, and keep a backup
-  hold            wait for confirmation before removing a file
-  keep            leave a local edit in place
-  skip            ignore a path that cannot be a file
-  put, delete     update the store
-
-It also lists changes of mode or owner and, on standard error, the files that stay unmanaged.
-
---include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
-"web/**" (from the top). Other files are left alone.
-
---check runs a shell command before a change goes live. It sees the new files under their names
-in DIR, as "nginx -t" needs. $SYNCAGENT_STAGED is a directory with all files after the change. A
-check that uses both $SYNCAGENT_STAGED and $SYNCAGENT_DIR can compare them: it sees the old files
-in DIR. If the command fails, the old files stay, and the change is tried again later.
-With --check-in-place, the files are put in place for the check, and rolled back if it fails.
-Use that with sudo, in containers, and if a daemon does the work, as with "docker exec".
-
---on-change runs a shell command after a change. With --rollback, the old files are restored
-if it fails. --probe is a health check that then runs every second. It must keep passing for
---hold, or the old files are restored. A newer change waits at most 15s for a running probe; then
-both changes are tested together. The first files in an empty directory are probed only with
---once. These commands get the changed paths on standard input.
-
-With --swap directory, all files change atomically: the names in DIR are symbolic links through
-DIR/.syncagent-data to a snapshot of PREFIX. Hidden subdirectories of DIR can contain other
-snapshots, so do not use it for a program that reads all subdirectories.
-
---triggers-dir names a directory of JSON files, named NAME or NAME.json, such as
-
-  {"path": "/certs/web", "command": "systemctl reload nginx"}
-
-The command runs after files at or below path have changed. "timeout" and "null" are optional.
-
---service NAME installs the mirror as a systemd service that runs as root. In its settings file,
-each flag is a variable SYNCAGENT_MIRROR_FLAG, and a list is a JSON array or is separated by
-commas or spaces. On the command line, repeat the flag instead. A mirror that needs no privileges
-can also run in the agent: see the setting mirrors in its configuration.`,
+  # Write a single file, once
+  syncagent mirror /conf/motd /etc/motd --once`,
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()

@@ -43,29 +43,19 @@ func Render(env *cli.Env) *cobra.Command {
 		Use:        "render TEMPLATE [FILE]",
 		SuggestFor: []string{"template"},
 		Short:      "Make a file from a template and values",
-		Long: `Render a template from values of the store, and print the text or write it to FILE.
+		Long: `Render a template from values of the store, and print the text or write it to FILE. The syntax is
+that of Go's text/template, with the functions of consul-template or confd.`,
+		Example: `  # Print the text
+  syncagent render app.tmpl
 
-The template uses the syntax of Go's text/template and the functions of consul-template, or those
-of confd with --functions confd. TEMPLATE is a file, or with --from-store the path of a value;
-such a template sees no files and no environment variables. {self} in TEMPLATE, FILE and --prefix
-stands for the name of this host in the policy.
+  # See what would change in a file
+  syncagent render app.tmpl /etc/app.conf --dry-run
 
-All values are read from one snapshot of the store. If a value that the template needs is missing,
-nothing is written, and the exit code is 3. --dry-run prints what would change in FILE, as a
-diff. It hides the lines of a private file, unless you add --reveal.
+  # Keep the file up to date from now on, as a systemd service
+  syncagent render /etc/syncagent/upstream.tmpl /etc/nginx/upstream.conf --service upstream --on-change 'systemctl reload nginx'
 
-FILE is replaced atomically, and keeps its mode and owner. --check runs a shell command before
-the change goes live; it sees the new file as FILE. If it fails, the old file stays. --on-change
-runs a shell command after a change. With --rollback, the old file is restored if it fails.
-
-With --follow, the command renders again whenever a value changes, until it is interrupted.
---service NAME installs that as a systemd service that runs as root. A template that needs no
-privileges can also run in the agent: see the setting templates in its configuration.
-Without --follow, the command refuses to write a FILE that a running mirror or template manages.
-It follows a symbolic link only if root or the agent's user owns the link.
-
---from-config searches a directory recursively, and skips hidden directories. The settings wait
-and default_delimiters, and the prefix in confd.toml, apply to all templates.`,
+  # Convert a configuration of consul-template
+  syncagent render --from-config consul-template.hcl`,
 		Args: func(cmd *cobra.Command, words []string) error {
 			if f.fromConfig != "" {
 				return cli.Args(0)(cmd, words)

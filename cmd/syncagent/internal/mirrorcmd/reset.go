@@ -18,18 +18,11 @@ func Reset(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset NAME",
 		Short: "Restart a halted mirror with the directory as it is now",
-		Long: `Restart a halted mirror on this host with the directory as it is now. NAME is the same as in
-"syncagent mirror confirm".
-
-A mirror halts when its directory is missing or has been replaced. After a reset, all files there
-count as files that the mirror did not write, and nothing is removed on either side:
-
-  mode pull  all files of the prefix are written to the directory and replace files with the
-             same name; other files stay
-  mode push  all files of the directory are written to the store; other paths stay
-  mode both  missing files are copied both ways; of two different files the later one wins
-
-The command first prints how many files this affects; with --dry-run it does only that.`,
+		Long: `Restart a mirror that has halted because its directory is missing or was replaced. It accepts the
+directory as it is now, and removes nothing on either side. NAME is as in "syncagent mirror confirm".`,
+		Example: `  # See how many files this affects, then do it
+  syncagent mirror reset www --dry-run
+  syncagent mirror reset www`,
 		RunE: cli.RunWith(env, runReset, &o),
 	}
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would happen, but change nothing")

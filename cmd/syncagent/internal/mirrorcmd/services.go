@@ -17,13 +17,11 @@ func Services(env *cli.Env) *cobra.Command {
 		Use:        "services",
 		SuggestFor: []string{"service", "units"},
 		Short:      "List mirror and template services, or set them for groups",
-		Long: `List the mirror services and template services of this host. "syncagent mirror" and
-"syncagent render" create them with --service NAME. Each is a systemd unit such as
-syncagent-mirror@NAME, and runs as root. Its log is in "journalctl -u UNIT"; its settings are in
-/etc/syncagent/mirror-NAME.env or render-NAME.env.
-
-"syncagent services apply" creates them on all hosts of a group.`,
-		RunE: cli.Run(env, runServices),
+		Long: `List the mirror services and template services of this host. Each is a systemd unit that runs as
+root. "syncagent services apply" creates them on all hosts of a group, and --service on one host.`,
+		Example:     `  syncagent services`,
+		Annotations: cli.Manual("mirror-services.md"),
+		RunE:        cli.Run(env, runServices),
 	}
 }
 

@@ -20,14 +20,11 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
 		Short:   "Remove a service, and keep its files",
-		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
-Old generations of --swap directory are removed, because they may hold deleted secrets.
-A directory that the mirror made and never filled is removed, too.
-Another mirror can then use the directory. If you create the same service again, it still knows
-which files it wrote.
-
-NAME is the name given to --service, or the unit.`,
-		RunE: cli.Run(env, runServicesRemove),
+		Long: `Stop a mirror service or template service, and remove it with its settings. NAME is the name given
+to --service, or the unit. Its files stay, except the old generations of --swap directory.`,
+		Example:     `  syncagent services remove web`,
+		Annotations: cli.Manual("mirror-services.md#uninstall-a-service"),
+		RunE:        cli.Run(env, runServicesRemove),
 	}
 }
 

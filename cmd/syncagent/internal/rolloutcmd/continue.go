@@ -17,7 +17,9 @@ func Continue(env *cli.Env) *cobra.Command {
 		Short: "Resume an interrupted rollout",
 		Long: `Resume a rollout whose command was interrupted, on this or another host. It keeps its original
 steps, --hold and --step-timeout. --probe and --key are not remembered, so pass them again.`,
-		RunE: cli.RunWith(env, runContinue, &o),
+		Example:     `  syncagent rollout continue /conf/nginx`,
+		Annotations: cli.Manual("rollouts.md#resume-or-abort-a-rollout"),
+		RunE:        cli.RunWith(env, runContinue, &o),
 	}
 	o.addFlags(cmd)
 	return cmd

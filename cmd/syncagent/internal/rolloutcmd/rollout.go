@@ -23,12 +23,12 @@ import (
 // Rollout returns the command `syncagent rollout`.
 func Rollout(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "rollout PATH|PREFIX",
-		Short: "Change files on a few hosts first, then on all",
-		Long: `Change files on a few hosts first, then on all: see "syncagent rollout start --help".
-
-"syncagent rollout PATH" is "syncagent hosts PATH": it shows which hosts have the current values.`,
-		RunE: cli.Run(env, runRollout),
+		Use:         "rollout PATH|PREFIX",
+		Short:       "Change files on a few hosts first, then on all",
+		Long:        `Change files on a few hosts first, then on all. "syncagent rollout PATH" is "syncagent hosts PATH".`,
+		Example:     `  syncagent rollout start /conf/nginx --from ./nginx`,
+		Annotations: cli.Manual("rollouts.md#drive-one-change-with-a-rollout"),
+		RunE:        cli.Run(env, runRollout),
 	}
 }
 

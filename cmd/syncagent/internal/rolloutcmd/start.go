@@ -34,28 +34,14 @@ func Start(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start PREFIX --from DIR",
 		Short: "Change files on a few hosts first, then on all",
-		Long: `Deploy a change in steps: first on a few canary hosts, then on more, then on all.
+		Long: `Deploy a change in steps: first on a few canary hosts, then on more, then on all. If a step fails,
+all hosts get their old files again, and the exit code is 6.`,
+		Example: `  # To web1, then to a tenth of the hosts, then to all
+  syncagent rollout start /conf/nginx --from ./nginx --steps web1,10%,all
 
-DIR contains the new files. Only those that differ from the current values are rolled out: at
-most 500, of up to 256 KiB. If PREFIX is one path, DIR is its file.
-
-A step is a number of hosts, a percentage such as 10%, a name or pattern such as web1 or
-"web-eu*", or all. The last step is always all. After each step, the mirrors, templates and
-commands (check, on_change) of the hosts that have the change must be free of errors for --hold,
-and --probe must succeed. Then the next step begins. If a host reports an error, the probe keeps
-failing, or a step takes longer than --step-timeout, the change is rolled back ("taken back"):
-all hosts get their old files again.
-
-Until the end, "syncagent get" shows the old values everywhere, and hosts that no step has
-reached keep their files. The values are written with the last step. Offline hosts, and
-mirrors that publish their files (mode push or both), change only then.
-
-The command has to run until the end. If it is interrupted, the rollout stays where it is, and
-"syncagent rollout continue PREFIX" resumes it, on any host that may write PREFIX.
-
-The exit code is 6 if the change was rolled back.`,
-		Example: "  syncagent rollout start /conf/nginx --from ./nginx --steps web1,10%,all\n  syncagent rollout start /conf/app.yaml --from app.yaml --probe 'curl -fsS http://web1/health'",
-		RunE:    cli.RunWith(env, runStart, &o),
+  # One file, with a health check from this host after each step
+  syncagent rollout start /conf/app.yaml --from app.yaml --probe 'curl -fsS http://web1/health'`,
+		RunE: cli.RunWith(env, runStart, &o),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.from, "from", "", "`DIR` (or file) with the new files")

@@ -22,7 +22,9 @@ func Status(env *cli.Env) *cobra.Command {
 		Short: "Show which hosts a rollout has reached, or how the last one ended",
 		Long: `Show which hosts a rollout has reached, and whether a command is running its next steps. For a
 day after the end, show the outcome.`,
-		RunE: cli.Run(env, runStatus),
+		Example:     `  syncagent rollout status /conf/nginx`,
+		Annotations: cli.Manual("rollouts.md#resume-or-abort-a-rollout"),
+		RunE:        cli.Run(env, runStatus),
 	}
 }
 

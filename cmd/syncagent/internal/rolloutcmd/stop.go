@@ -15,10 +15,12 @@ import (
 func Stop(env *cli.Env) *cobra.Command {
 	var o writer.Options
 	cmd := &cobra.Command{
-		Use:   "stop PREFIX",
-		Short: "Abort a rollout and roll back its change",
-		Long:  "Abort a rollout and roll back its change: all hosts get their old files again.",
-		RunE:  cli.RunWith(env, runStop, &o),
+		Use:         "stop PREFIX",
+		Short:       "Abort a rollout and roll back its change",
+		Long:        `Abort a rollout and roll back its change: all hosts get their old files again.`,
+		Example:     `  syncagent rollout stop /conf/nginx`,
+		Annotations: cli.Manual("rollouts.md#resume-or-abort-a-rollout"),
+		RunE:        cli.RunWith(env, runStop, &o),
 	}
 	o.AddKeyFlag(cmd)
 	return cmd

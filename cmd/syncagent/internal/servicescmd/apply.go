@@ -31,30 +31,21 @@ func Apply(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Sign and publish the services of all groups",
-		Long: `Check FILE, sign it with an admin key, and publish it. FILE has the mirrors and templates of each
-group of the policy, with the settings of syncagent.yaml:
+		Long: `Check FILE, sign it with an admin key, and publish it. Hosts then create, change and remove their
+services, one host first. FILE has the mirrors and templates of each group:
 
-  "@web":
+  "@hosts":
     mirrors:
-      - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, file_mode: "0600", on_change: systemctl reload nginx}
+      - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, on_change: systemctl reload nginx}`,
+		Example: `  # See what would change on which hosts
+  syncagent services apply services.yaml --dry-run
 
-In prefixes, sources and destinations, {self} is the name of each host.
-
-FILE replaces the earlier one as a whole. The command first prints the plan on standard error:
-what is added, changed and removed, with the number of values. Hosts that were set up with
---services then create, change and remove their services, as root. The files of a removed service
-stay, except those with a TTL. A change goes to one host first, then to a tenth, then to all. If a
-changed service fails on a host, that host rolls back its files and services, and stops the change.
-
-Each group needs permission to read the file, and this host to publish it. The command adds any
-missing rules to the policy.
-
-With --wait, the command returns when these hosts run the file. The exit code is 7 if it fails on
-one of them, or after --timeout (5m).`,
+  # Publish it, and wait until all hosts run it
+  syncagent services apply services.yaml --wait all`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change on which hosts, but change nothing")
-	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until these hosts run the file: `N|all|connected|HOST,...`")
+	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until `HOSTS` run the file: all, connected, a number or NAME,...")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }

@@ -16,12 +16,11 @@ func Enable(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "enable",
 		Short: "Let this host follow the services of its groups",
-		Long: `Let this host run the services that "syncagent services apply" publishes for its groups, as init
-and join do with --services. From then on, anyone with an admin key can run commands as root here.
-
-This starts the agent and the unit syncagent-services. Services that were made by hand stay as
-they are.`,
-		RunE: cli.RunWith(env, runEnable, &wait),
+		Long: `Start the agent, and run the services that "syncagent services apply" publishes for this host's groups.
+From then on, anyone with an admin key can run commands as root here. Services made by hand stay.`,
+		Example:     `  syncagent services enable --wait`,
+		Annotations: cli.Manual("services.md"),
+		RunE:        cli.RunWith(env, runEnable, &wait),
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, services.WaitUsage)
 	return cmd
@@ -41,7 +40,9 @@ func Disable(env *cli.Env) *cobra.Command {
 		Short: "Stop following the services of this host's groups",
 		Long: `Stop following the services of this host's groups. Existing services keep running, as if you had
 created them by hand. Use "syncagent services remove" to remove them.`,
-		RunE: cli.Run(env, runDisable),
+		Example:     `  syncagent services disable`,
+		Annotations: cli.Manual("services.md#changes-of-groups-keys-and-local-settings"),
+		RunE:        cli.Run(env, runDisable),
 	}
 }
 

@@ -18,8 +18,10 @@ func Show(env *cli.Env) *cobra.Command {
 		Use:   "show",
 		Short: "Print the services of all groups",
 		Long: `Print the file that "syncagent services apply" published last. A value that no admin has signed is
-never printed. "syncagent hosts ` + api.ServicesPrefix + `" shows which hosts run the file.`,
-		RunE: cli.Run(env, runShow),
+never printed. "syncagent hosts /syncagent/services" shows which hosts run the file.`,
+		Example:     `  syncagent services show > services.yaml`,
+		Annotations: cli.Manual("services.md"),
+		RunE:        cli.Run(env, runShow),
 	}
 }
 

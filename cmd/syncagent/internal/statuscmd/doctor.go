@@ -31,27 +31,16 @@ func Doctor(env *cli.Env) *cobra.Command {
 		Use:        "doctor [PEER]",
 		SuggestFor: []string{"diagnose", "debug", "validate", "verify", "compare", "cmp"},
 		Short:      "Troubleshoot this host, or compare its data with a peer",
-		Long: `Check this host for common problems, without changing anything. The checks cover the configuration,
-keys and their file permissions, the agent and its alarms, the disk, clock skew, the policy, mirrors
-and triggers. To find firewall and MTU problems, doctor dials every bootstrap address over TCP or UDP,
-and exchanges large packets with some peers. Each problem comes with a hint on how to fix it.
-The exit code is 1 if a check failed, and 0 if there are only warnings.
+		Long: `Check this host for common problems, and say how to fix each one. With PEER, compare this agent
+with that one. The exit code is 1 if a check fails or something differs, and 0 for warnings.`,
+		Example: `  # Check the configuration, keys, disk, clock, network, policy and mirrors
+  syncagent doctor
 
-With PEER, compare this agent with that one: blocks, policies and clocks, and the version of every
-path that both may read. For each path that differs, the output says why one side is behind: the
-write has not arrived there, or the policy or the clock hides it. At most 1,000 paths are printed.
-The exit code is 1 if something differs or the peer cannot be queried. PEER is an alias, a name or
-the end of an ID. No values are transferred.
+  # Why does web2 have other values?
+  syncagent doctor web2
 
---reset-clock repairs a host that made writes while its clock was ahead. It sets the agent's
-clock back to the system clock. Values with a timestamp in the future stay hidden until that time,
-and their paths show earlier versions.
-
---scrub makes the agent rewrite its store at the next start, so that no deleted or withdrawn
-value remains on the disk. This needs as much free disk space as the store uses.
-
---bundle writes a .tar.gz for support to FILE: settings, findings, status, metrics and
-goroutines. It contains host names and path names, but no values, keys, policies or commands.`,
+  # Collect data for a bug report, without values or keys
+  syncagent doctor --bundle report.tar.gz`,
 		RunE: cli.RunWith(env, runDoctor, &o),
 	}
 	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")

@@ -31,36 +31,16 @@ func Hosts(env *cli.Env) *cobra.Command {
 		Aliases:    []string{"members", "nodes"},
 		SuggestFor: []string{"fleet", "cluster", "member", "servers", "connections"},
 		Short:      "Show all hosts, or which of them have the current values of a path",
-		Long: `Show all hosts of the network: which are behind, and where mirrors or commands fail, with the
-reason. The agent queries every host, through a relay if necessary.
+		Long: `Show all hosts: which are behind, and where mirrors or commands fail. With a PATH or PREFIX, show
+which hosts have its current values, and why others do not. The exit code is then 7 if one does not.`,
+		Example: `  # Is everything well? With -l, also what to do about each alarm
+  syncagent hosts
 
-  ok       it has everything that this host has, and no alarms
-  behind   it lacks blocks or values, or is still starting
-  alarm    the last column says what is wrong; -l also prints what to do
-  silent   it is connected, but did not answer within --timeout (3s)
-  away     it is offline or unreachable, even through other hosts
+  # Has my change reached every host?
+  syncagent hosts /conf/app.ini
 
-The last column also says if a host does not run the services of its groups.
-Reasons can contain path names. You see only those that you and this host may read.
-
-With a PATH or PREFIX, show which hosts have its current values, and why others do not:
-
-  stored      on the host's disk
-  mirrored    in the directories of its mirrors
-  triggered   the commands that run after a change have succeeded
-
-Only hosts that may read the path are queried; a note names the others. The exit code is 0 if all
-hosts are up to date. It is 7 if one is not, or if this host is still waiting for one of the values,
-3 for an unknown path, and 4 if you lack read permission.
-
-A host is up to date with a deleted or expired value once it has removed it. The numbers for a PREFIX
-leave out deletes, but a delete that a host has refused, held or not received still causes exit code 7.
-
-With --connections, list this agent's connections: state, latency (round-trip time), last sync
-and clock skew. A host that is reached only through others is "relayed". In piped output its state
-is "away", and the last column says that it has no problem.
-
-"syncagent acl admit" adds a host, "syncagent acl retire" removes one.`,
+  # Latency, last sync and clock skew
+  syncagent hosts --connections`,
 		RunE: cli.RunWith(env, runHosts, &o),
 	}
 	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "also print the number of values and mirrors, the policy serial, and how to fix each alarm")

@@ -20,8 +20,10 @@ func Peers(env *cli.Env) *cobra.Command {
 		Short:      "Pause and resume the connections to other agents",
 		Long: `Pause and resume the connections to other agents. Without pause or resume, list them, as
 "syncagent hosts --connections" does.`,
-		Args: cli.OnlyCommands,
-		RunE: cli.RunWith(env, runHosts, &o),
+		Example:     `  syncagent peers -l`,
+		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		Args:        cli.OnlyCommands,
+		RunE:        cli.RunWith(env, runHosts, &o),
 	}
 	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "on a terminal, also print IDs, addresses and more")
 	return cmd
@@ -30,9 +32,11 @@ func Peers(env *cli.Env) *cobra.Command {
 // PeersPause returns the command `syncagent peers pause`.
 func PeersPause(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "pause",
-		Short: "Close all connections to other agents and refuse new ones until resume or a restart",
-		RunE:  cli.Run(env, runPeersPause),
+		Use:         "pause",
+		Short:       "Close all connections to other agents and refuse new ones until resume or a restart",
+		Example:     `  syncagent peers pause`,
+		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		RunE:        cli.Run(env, runPeersPause),
 	}
 }
 
@@ -47,9 +51,11 @@ func runPeersPause(ctx context.Context, env *cli.Env, _ []string) error {
 // PeersResume returns the command `syncagent peers resume`.
 func PeersResume(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "resume",
-		Short: "Reconnect to other agents after a pause",
-		RunE:  cli.Run(env, runPeersResume),
+		Use:         "resume",
+		Short:       "Reconnect to other agents after a pause",
+		Example:     `  syncagent peers resume`,
+		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		RunE:        cli.Run(env, runPeersResume),
 	}
 }
 

@@ -29,11 +29,14 @@ func Status(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"info", "health", "logs", "state"},
 		Short:      "Show the state of this host's agent",
 		Long: `Show the state of this host's agent: its alarms and how to fix them, then mirrors, peers and store.
+The exit code is 0 whenever the agent answers; "syncagent doctor" fails on an alarm.`,
+		Example: `  # What is wrong on this host?
+  syncagent status
 
-On a terminal, -v adds blocks and digests. Piped output always includes them, before the mirrors.
-The exit code is 0 whenever the agent answers. For a health check that fails on an alarm, use
-syncagent doctor.`,
-		RunE: cli.RunWith(env, runStatus, &o),
+  # Also blocks and digests, which piped output always includes
+  syncagent status -v`,
+		Annotations: cli.Manual("operations.md#respond-to-an-alarm"),
+		RunE:        cli.RunWith(env, runStatus, &o),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "show all hosts, as syncagent hosts does")
 	return cmd

@@ -33,18 +33,14 @@ func Batch(env *cli.Env) *cobra.Command {
 		Use:        "batch [FILE|-]",
 		SuggestFor: []string{"txn", "transaction"},
 		Short:      "Write many changes atomically",
-		Long: `Write many changes atomically: every agent sees all of them or none.
-
-Each line of FILE (default: standard input) is one JSON object:
+		Long: `Write many changes atomically: every host sees all of them or none. Each line of FILE (default:
+standard input) is one JSON object:
 
   {"op":"put","path":"/a","value":"text"}
   {"op":"put","path":"/b","value_base64":"AAEC","mode":"0600","ttl":"12h"}
-  {"op":"delete","path":"/c"}
-
-"if_version":"V" and, for a put, "if_absent":true work as in put and rm. If one of the
-conditions fails on this agent, or a line is invalid, nothing is written. A batch has at
-most 1,024 lines and 16 MiB.`,
-		RunE: cli.RunWith(env, runBatch, &o),
+  {"op":"delete","path":"/c"}`,
+		Example: `  syncagent batch changes.jsonl --wait all`,
+		RunE:    cli.RunWith(env, runBatch, &o),
 	}
 	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)

@@ -20,23 +20,19 @@ type copyOptions struct {
 	split            bool // the command may make several writes
 }
 
-const targetHelp = `TARGET is the new path; if it ends in a slash, the value keeps its name below it. With -r,
-PREFIX/a/b becomes TARGET/a/b, with or without a slash. A target keeps its mode if the source has
-none. A warning names each target whose mode becomes wider.
-
-Without -f, nothing is written if a target has another value, mode or expiry (exit code 6).
-Nothing is written either if this host may not read all of the source, or has not received all of it.`
-
 // Cp returns the command `syncagent cp`.
 func Cp(env *cli.Env) *cobra.Command {
 	return copyCommand(env, &copyOptions{split: true}, &cobra.Command{
 		Use:        "cp PATH TARGET | cp -r PREFIX TARGET",
 		SuggestFor: []string{"copy"},
 		Short:      "Copy a value, or all values below a prefix",
-		Long: "Copy values within the store, with their modes and expiries.\n\n" + targetHelp + `
+		Long: `Copy values within the store, with their modes and expiries. If TARGET ends in a slash, the value
+keeps its name below it. With -r, PREFIX/a/b becomes TARGET/a/b.`,
+		Example: `  # Keep a copy of one value
+  syncagent cp /conf/app.ini /archive/
 
-Up to 1,024 values and 16 MiB are one atomic write, unless a value has more than 256 KiB.`,
-		Example: "  syncagent cp -r /conf/staging /conf/production -f --wait all",
+  # Promote a whole configuration
+  syncagent cp -r /conf/staging /conf/production -f --wait all`,
 	})
 }
 
@@ -47,12 +43,13 @@ func Mv(env *cli.Env) *cobra.Command {
 		Use:        "mv PATH TARGET | mv -r PREFIX TARGET",
 		SuggestFor: []string{"move", "rename"},
 		Short:      "Move a value, or all values below a prefix",
-		Long: "Move values within the store, with their modes and expiries.\n\n" + targetHelp + `
+		Long: `Move values within the store, with their modes and expiries. If TARGET ends in a slash, the value
+keeps its name below it. With -r, PREFIX/a/b becomes TARGET/a/b.`,
+		Example: `  # Move one value
+  syncagent mv /certs/www.key /certs/web/
 
-A move is one atomic write, which has room for 512 values of up to 256 KiB, and 16 MiB in all.
---split allows a larger move: it writes all copies, and then deletes the sources that have not
-changed in the meantime. If it is interrupted, run it again.`,
-		Example: "  syncagent mv /certs/www.key /certs/web/",
+  # Rename a prefix
+  syncagent mv -r /conf/staging /conf/test`,
 	})
 	cmd.Flags().BoolVar(&o.split, "split", false, "if the move is too large for one atomic write, make several")
 	return cmd

@@ -21,16 +21,10 @@ func Diff(env *cli.Env, comparePeer cli.RunFunc) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff PATH [VERSION]",
 		Short: "Show how the value of a path has changed",
-		Long: `Print a unified diff between an earlier version of a path and its current value. VERSION is
-one that "syncagent history" lists; the default is the previous one.
-
-For binary values and private ones, whose mode does not let others read them, diff only says that
-they differ; --reveal shows the lines. Values over 16 MiB never show their lines.
-
-The exit code is 0 whether or not the values differ. It is 3 if this agent does not have the
-earlier version, and 9 if one of the two has not arrived yet.
-
-"syncagent diff PEER" is the old name of "syncagent doctor PEER".`,
+		Long: `Print a unified diff between an earlier version of a path and its current value. VERSION is one
+that "syncagent history" lists; the default is the previous one.`,
+		Example: `  # What did the last write change?
+  syncagent diff /conf/app.ini`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !strings.Contains(args[0], "/") {
 				return comparePeer(cmd, args)

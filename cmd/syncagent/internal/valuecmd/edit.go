@@ -25,16 +25,11 @@ func Edit(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit PATH",
 		Short: "Change the value of a path in an editor",
-		Long: `Open the value of a path in $VISUAL, $EDITOR or vi, and write it back if it has changed. The
-value keeps its mode and expiry. A path without a value starts empty. If the value has no
-trailing newline, the one that editors add is dropped.
-
-Nothing is written if the editor fails, leaves the file empty, or if this agent has received
-another value in the meantime (exit code 6). The error then names the file with your text.
-Otherwise the file, which only you can read, is removed.
-
-After --wait, a warning says if the edit has lost to a write on another host, or replaced one.`,
-		RunE: cli.RunWith(env, runEdit, &o),
+		Long: `Open a value in $VISUAL, $EDITOR or vi, and write it back if it has changed. A path without a value
+starts empty. Nothing is written if the editor fails or leaves the file empty.`,
+		Example:     `  syncagent edit /conf/app.ini --wait all`,
+		Annotations: cli.Manual("values.md#edit-a-value"),
+		RunE:        cli.RunWith(env, runEdit, &o),
 	}
 	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)

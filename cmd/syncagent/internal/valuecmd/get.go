@@ -28,16 +28,16 @@ func Get(env *cli.Env) *cobra.Command {
 		Use:        "get PATH [VERSION]",
 		SuggestFor: []string{"cat", "read", "show"},
 		Short:      "Print the value of a path",
-		Long: `Print the value of a path exactly as it was written. On a terminal, control characters are
-escaped. With -o json, print the entry with its metadata; the value is in value_base64.
+		Long: `Print the value of a path exactly as it was written, or an earlier VERSION that "syncagent history"
+lists. The exit code is 3 if there is no such value, and 9 if it has not arrived on this host yet.`,
+		Example: `  # The current value
+  syncagent get /conf/app.ini
 
-With VERSION, print an earlier value that "syncagent history" lists. With --at, print the value
-that "syncagent restore --at" would bring back. TIME is an age such as 10m or 2d, a time of today
-such as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second.
+  # The value of an hour ago
+  syncagent get /conf/app.ini --at 1h
 
-The exit code is 3 if there is or was no value, or if this agent no longer has it. It is 9 if the
-value has not arrived on this host yet.`,
-		Example:     "  syncagent get /conf/app --at 1h",
+  # With its metadata; the value is in value_base64
+  syncagent get /conf/app.ini -o json`,
 		Annotations: map[string]string{"formats": "raw"},
 		RunE:        cli.RunWith(env, runGet, &o),
 	}

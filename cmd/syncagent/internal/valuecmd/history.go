@@ -51,24 +51,13 @@ func History(env *cli.Env) *cobra.Command {
 		Use:        "history PATH|PREFIX",
 		SuggestFor: []string{"log", "versions", "blame", "who", "changes", "audit"},
 		Short:      "List the versions of a path, or who changed what below a prefix",
-		Long: `List the known versions of a path, newest first, including those that lost to a later write
-of another host. If a client signed a version with its own key, HOST is the host that accepted the
-write.
+		Long: `List the known versions of a path, newest first, with their authors. For a prefix, list who last
+wrote or deleted each path below it. If PREFIX is a path itself, end it with a slash.`,
+		Example: `  # The versions of one value, for "syncagent get" and "syncagent restore"
+  syncagent history /conf/app.ini
 
-For a prefix, list who last wrote or deleted each path below it, and when. If PREFIX is a path
-itself, end it with a slash.
-
-With --since, list every known version from that time on, also for a prefix. TIME is an age such
-as 1h, a time of today such as 10:30, or one such as 2026-12-18T10:30:00Z.
-
-Replaced values are kept for seven days, or longer if store.history says so. Versions whose
-value is gone are marked "dropped", those whose TTL has run out "expired", and those that this
-host is still fetching "not-arrived".
-"syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
-prints it. You can pass a time from the list to their --at. Times have milliseconds if several
-versions were written in the same second.
-
-` + valuesHelp,
+  # Who has changed what in the last hour?
+  syncagent history /conf/ --since 1h`,
 		RunE: cli.RunWith(env, runHistory, &o),
 	}
 	cmd.Flags().IntVarP(&o.limit, "limit", "n", 100, "list at most `N` versions, up to 1000")

@@ -28,13 +28,19 @@ func Ls(env *cli.Env) *cobra.Command {
 		Use:        "ls [PREFIX]",
 		SuggestFor: []string{"list", "dir", "tree", "find", "search"},
 		Short:      "List the paths at and below a prefix",
-		Long: "List the paths at and below PREFIX (default /), sorted, one per line. The list is a\nconsistent snapshot: it contains all of a write or nothing of it.\n\n" +
-			"--index lists the paths that have a value in an index of the agent's configuration, for\nexample all values whose JSON has meta.owner: ann.\n\n" +
-			"--deleted lists the paths that were deleted or have expired; with -l also when, and who did\nit. syncagent restore brings back what was deleted, but not what has expired.\n\n" +
-			"--depth 1 lists one level, as ls does for a directory. The paths below a name become one line that\nends in a slash; with -o json it has only the key prefix.\n\n" +
-			valuesHelp + " A tab separates path and value.",
-		Example: "  syncagent ls /conf -l\n  syncagent ls --index owner=ann\n  syncagent ls --deleted /conf",
-		RunE:    cli.RunWith(env, runLs, &o),
+		Long:       `List the paths at and below PREFIX (default /), sorted, one per line.`,
+		Example: `  # With mode, size, time and writer
+  syncagent ls /conf -l
+
+  # One level only, as for a directory
+  syncagent ls / --depth 1
+
+  # Search the values
+  syncagent ls /conf --values | grep port
+
+  # What was deleted, when and by whom?
+  syncagent ls /conf --deleted -l`,
+		RunE: cli.RunWith(env, runLs, &o),
 	}
 	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "also print mode, size, time and writer")
 	cmd.Flags().BoolVar(&o.count, "count", false, "print only the number of paths")

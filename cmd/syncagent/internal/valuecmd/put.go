@@ -36,24 +36,19 @@ func Put(env *cli.Env) *cobra.Command {
 		Use:        "put PATH VALUE|-|@FILE",
 		SuggestFor: []string{"set", "write", "add"},
 		Short:      "Write the value of a path",
-		Long: `Write the value of a path. When put returns, the value is safe on the disk of this agent, which
-then sends it to the others.
+		Long: `Write the value of a path. When put returns, the value is safe on this host's disk.
 
-VALUE is the value itself, "-" for standard input, or "@FILE" for a file. Use one of the last
-two for secrets: other users of the host can see the arguments of a process. An empty file or
-input is an error; only the argument '' stores an empty value. The maximum size is limits.value
-of the agent, 64 MiB by default.
+VALUE is the value itself, "-" for standard input, or "@FILE" for a file. Use one of the last two
+for secrets: other users of the host can see the arguments of a process.`,
+		Example: `  # Store a value
+  syncagent put /conf/motd 'Maintenance on Friday'
 
-If the path has no mode and other users cannot read FILE, the path gets the mode of FILE, until
-a put with --mode default. Otherwise the mode of FILE is ignored, so a script needs --mode 0755.
-Owner and group are never stored: they are settings of the mirror.
+  # Store a private key, and wait until all hosts have reloaded
+  syncagent put /certs/web/tls.key @tls.key --mode 0600 --wait all --for triggered
 
---if-version and --if-absent check the current state on this agent. They keep programs on the
-same host from overwriting each other. If two hosts write at the same time, both can succeed,
-and the later write wins. If this host cannot tell what the path holds, nothing is written: the
-exit code is 4 if it may not read the path, and 9 if the value has not arrived yet.`,
-		Example: "  syncagent put /certs/web/tls.key @tls.key --mode 0600\n  date | syncagent put /hosts/web1/seen - --ttl 1h",
-		RunE:    cli.RunWith(env, runPut, &o),
+  # Store a value that expires
+  date | syncagent put /hosts/web1/seen - --ttl 1h`,
+		RunE: cli.RunWith(env, runPut, &o),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.mode, "mode", "", "`MODE` of the file in mirrors, such as 0600; default removes the stored mode")

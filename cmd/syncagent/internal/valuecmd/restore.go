@@ -30,33 +30,18 @@ func Restore(env *cli.Env) *cobra.Command {
 		Use:        "restore PATH VERSION | restore PREFIX --at TIME | restore PREFIX --deleted",
 		SuggestFor: []string{"undo", "revert", "rollback", "undelete", "recover"},
 		Short:      "Undo changes to a path, or to everything below a prefix",
-		Long: `Roll back a path, or everything below a prefix.
+		Long: `Roll back a path to a VERSION that "syncagent history" lists, or a prefix to an earlier time, or
+bring back what was deleted. A restore is an ordinary write, so you can undo it in turn.`,
+		Example: `  # See what it takes to go back ten minutes; newer paths would be deleted
+  syncagent restore /conf --at 10m --dry-run
 
-restore PATH VERSION restores one version that "syncagent history" lists.
+  # Do it, and wait until all hosts have reloaded
+  syncagent restore /conf --at 10m --yes --wait all --for triggered
 
-restore PREFIX --at TIME brings everything at and below PREFIX back to its state at TIME. Values
-that were deleted or changed since then come back. Paths that were added since then are deleted,
-after a prompt; in a script, pass -y. TIME is an age such as 10m or 2d, a time of today such
-as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second. A path
-whose history is gone stays as it is, and the exit code is 8.
-
-A value with a TTL that is being renewed, such as a live backend, is listed and not deleted. It
-counts as renewed if it expires within an hour, if its last put repeated a value that had not
-expired, or if its path had a value at TIME that has expired since.
-
-restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
-"syncagent ls --deleted" lists it. Other paths do not change.
-
-A restore never widens a mode: a value that has become private stays so. The command names these
-paths, and prints the commands that give them their earlier modes.
-
---dry-run prints what would change. A restore is an ordinary write: it creates new versions and
-needs write permission. It changes up to 1,000 paths at once. Restored values do not expire.
-Old values are kept for seven days, or longer if store.history says so. With --at and --deleted,
-nothing is written if this host may not read all changed paths, or has not received them all.`,
-		Example: "  syncagent restore /conf --at 10m --dry-run\n  syncagent restore /conf --at 10m",
-		Args:    cli.Args(2, "PATH"),
-		RunE:    cli.RunWith(env, runRestore, &o),
+  # Undo an accidental rm
+  syncagent restore /conf --deleted`,
+		Args: cli.Args(2, "PATH"),
+		RunE: cli.RunWith(env, runRestore, &o),
 	}
 	cmd.Flags().StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
 	cmd.Flags().StringVar(&o.at, "at", "", "restore everything at and below PREFIX as it was at `TIME`, a time or an age")

@@ -30,14 +30,14 @@ func Rm(env *cli.Env) *cobra.Command {
 		Use:        "rm PATH | rm -r PREFIX",
 		SuggestFor: []string{"del", "delete", "remove"},
 		Short:      "Delete a path, or all paths below a prefix",
-		Long: `Delete a path, or with -r all paths at and below a prefix.
+		Long: `Delete a path, or with -r all paths at and below a prefix. For seven days, "syncagent restore" can
+bring them back.`,
+		Example: `  # Delete one value
+  syncagent rm /conf/old.ini
 
-rm -r asks for confirmation; in a script, pass -y. It deletes the paths that exist when it
-starts, in atomic writes of up to 1,000 paths. Deleted values can be restored for seven days:
-see syncagent history and syncagent restore.
-
-On a host that may not read the path, or has not received its value, use -f: it deletes whatever is
-there. rm -r deletes nothing unless this host knows all paths below the prefix.`,
+  # See what is below a prefix, then delete it without a question
+  syncagent rm -r /conf/test --dry-run
+  syncagent rm -r /conf/test --yes`,
 		RunE: cli.RunWith(env, runRm, &o),
 	}
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "delete all paths at and below the prefix")

@@ -25,19 +25,13 @@ func Watch(env *cli.Env) *cobra.Command {
 		Use:        "watch PREFIX...",
 		SuggestFor: []string{"tail", "follow", "events", "monitor"},
 		Short:      "Print changes as they happen",
-		Long: `Print the current values at and below the prefixes, then "synced", then every change when it
-becomes visible on this agent, until interrupted.
+		Long: `Print the current values at and below the prefixes, then "synced", then every change as it arrives
+on this host, until interrupted.`,
+		Example: `  # Follow two prefixes
+  syncagent watch /conf /certs
 
-You can pass the time of a line to --at of get and restore. In a pipe or file, a time has
-milliseconds only if the path changes again in the same second, so each line is delayed until that
-second ends. -o json prints without delay.
-
-With -o json, each line has a cursor. watch --since CURSOR resumes after that line without
-missing a change. If the cursor is too old or from another agent, it prints "reset" and starts
-over with the current values. "more":true means that the next line belongs to the same write.
-
-With several agents (--server A,B,...), watch continues with the next one if the connection
-is lost. It prints the differences between the two as one write, and misses nothing.`,
+  # For a program: JSON lines with the values, and a cursor for --since
+  syncagent watch /conf --values -o json`,
 		RunE: cli.RunWith(env, runWatch, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "resume after the line with this `CURSOR`")

@@ -21,34 +21,11 @@ const (
 	maxWait  = 10 * time.Minute // as long as an agent waits
 )
 
-// WaitHelp ends the help of every command with --wait.
-const WaitHelp = `
-
-With --wait, the command returns when these hosts have the result, even if there was nothing to write:
-
-  N           N hosts for each path, including this one
-  all         all hosts that may read it, except stopped ones that were invited without --permanent
-  connected   like all, but only the hosts that are connected
-  HOST,...    the named hosts: alias, name or end of the ID
-
---for selects the stage that they must reach:
-
-  stored      on the host's disk (default)
-  mirrored    in the directories of its mirrors
-  triggered   the commands that run after a change have succeeded
-
-Hosts without a mirror for the paths count only for stored. With N, each path must reach a later stage
-on N of the answering hosts that mirror it, or on all of them if there are fewer.
-
-If a command fails or the wait times out, the exit code is 7, and the progress of each host is
-printed. --timeout is 10s by default; for triggered, the time for splay, waves and probes is added.
-After the timeout, hosts have one more second to report their progress.`
-
-// AddWaitFlags adds --wait and --for to a command, and their description to its help.
+// AddWaitFlags adds --wait and --for to a command.
 func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {
-	cmd.Long += WaitHelp
-	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait until these hosts have the write: `N|all|connected|HOST,...`; exit code 7 after --timeout (10s)")
-	cmd.Flags().StringVar(&o.Stage, "for", "", "`STAGE` to wait for: stored (default), mirrored or triggered")
+	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait for `HOSTS`: all, connected, a number or NAME,...; exit code 7 after --timeout (10s)")
+	cmd.Flags().StringVar(&o.Stage, "for", "", "`STAGE` to wait for: stored (default), mirrored (as files) or triggered (reloaded)")
+	cli.GroupFlags(cmd, "waiting", "wait", "for")
 	_ = cmd.RegisterFlagCompletionFunc("wait", env.Completer(func(ctx context.Context, _ []string) []string {
 		return append([]string{"all", "connected"}, env.MemberNames(ctx, nil)...)
 	}))
