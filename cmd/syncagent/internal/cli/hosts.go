@@ -71,20 +71,30 @@ func onlyBeginsLike(p *apiv1.Peer, word string) bool {
 	return len(word) > kept && word != name && word != p.GetAlias() && strings.HasPrefix(name, word[:kept])
 }
 
+// ProgressTable are the options of PrintHostProgress.
+type ProgressTable struct {
+	UpTo      apiv1.Stage // a host that has reached it was not followed any further, so what it lacked then is unknown
+	Versions  bool        // add the column VERSION
+	CauseOnce bool        // see CauseOnce
+}
+
 // PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or
-// no. A host that has reached the stage upTo was not followed any further, so what it lacked then is unknown.
-func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, upTo apiv1.Stage, versions bool) {
+// no.
+func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, table ProgressTable) {
 	head, rows := []string{"HOST", "STORED", "MIRRORED", "TRIGGERED", "PROBLEM"}, [][]string{}
-	if versions {
+	if table.Versions {
 		head = slices.Insert(head, 1, "VERSION")
 	}
-	alarms := env.alarmsOfLacking(ctx, hosts)
-	for _, h := range hosts {
+	alarms, problems := env.alarmsOfLacking(ctx, hosts), ProblemsOf(hosts)
+	if table.CauseOnce {
+		CauseOnce(problems)
+	}
+	for i, h := range hosts {
 		count := func(stage apiv1.Stage, n int64) string {
 			switch {
 			case h.GetStage() == 0 && h.GetVersion() == "" && h.GetError() != "":
 				return "?"
-			case stage > upTo && h.GetStage() >= upTo && n < h.GetPaths():
+			case stage > table.UpTo && h.GetStage() >= table.UpTo && n < h.GetPaths():
 				return "?"
 			case h.GetPaths() > 1:
 				return fmt.Sprintf("%d of %d", n, h.GetPaths())
@@ -98,17 +108,25 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 			count(apiv1.Stage_STAGE_STORED, h.GetStored()),
 			count(apiv1.Stage_STAGE_MIRRORED, h.GetMirrored()),
 			count(apiv1.Stage_STAGE_TRIGGERED, h.GetTriggered()),
-			cmp.Or(h.GetError(), h.GetWaiting(), alarms[h.GetPeerId()]),
+			cmp.Or(problems[i].Text, h.GetWaiting(), alarms[h.GetPeerId()]),
 		}
 		if h.GetUnmirrored() {
 			row[2], row[3] = "no mirror", "-"
 		}
-		if versions {
+		if table.Versions {
 			row = slices.Insert(row, 1, OrDash(ShortVersion(h.GetVersion())))
 		}
 		rows = append(rows, row)
 	}
 	Table(w, head, rows)
+}
+
+// ProblemsOf returns the error of each host, which may be empty.
+func ProblemsOf(hosts []*apiv1.HostProgress) (problems []Problem) {
+	for _, h := range hosts {
+		problems = append(problems, Problem{Host: h.GetName(), Text: h.GetError()})
+	}
+	return problems
 }
 
 // alarmsOfLacking returns, by peer ID, the alarms of hosts that have not stored a write and give no reason, such as disk-full. Alarms

@@ -17,6 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/services"
+	"syncagent/internal/lazyregexp"
 )
 
 type hostsOptions struct {
@@ -144,13 +145,28 @@ func printHosts(env *cli.Env, hosts []host, o hostsOptions) {
 	if o.long {
 		head = slices.Insert(head, 3, "VALUES", "MIRRORS", "POLICY", "INVITATION")
 	}
+	var problems []cli.Problem
+	ends := make([]int, len(hosts)) // of each host's part of problems
+	for i, h := range hosts {
+		for _, text := range h.problems(o.long) {
+			problems = append(problems, cli.Problem{Host: h.GetName(), Text: text})
+		}
+		ends[i] = len(problems)
+	}
+	shown := problems
+	if env.Stdout.IsTerminal() && !o.long { // scripts may search the row of any host for the cause
+		shown = briefly(problems)
+	}
 	var rows [][]string
 	count := map[string]int{}
-	for _, h := range hosts {
+	start := 0
+	for i, h := range hosts {
 		count[api.HostStateName(h.GetState())]++
-		rows = append(rows, hostRow(env, h, o))
+		rows = append(rows, hostRow(env, h, shown[start:ends[i]], o))
+		start = ends[i]
 	}
 	cli.WrappedTable(env.Stdout, head, rows)
+	env.NoteStops(problems)
 	if len(hosts) <= 3 {
 		return
 	}
@@ -163,7 +179,24 @@ func printHosts(env *cli.Env, hosts []host, o hostsOptions) {
 	env.Note("%d hosts: %s", len(hosts), strings.Join(parts, ", "))
 }
 
-func hostRow(env *cli.Env, h host, o hostsOptions) []string {
+// deadline ends the alarm of a stopped change. It is a week away, and the same on every host.
+var deadline = lazyregexp.New(`; after [^;]+ a new host may not get the last good files$`)
+
+// briefly returns the problems with the cause of each stopped change once, and without its deadline.
+func briefly(problems []cli.Problem) []cli.Problem {
+	brief := slices.Clone(problems)
+	for i, p := range brief {
+		brief[i].Text = deadline.ReplaceAllString(p.Text, "")
+	}
+	cli.CauseOnce(brief)
+	return brief
+}
+
+func hostRow(env *cli.Env, h host, problems []cli.Problem, o hostsOptions) []string {
+	var lines []string
+	for _, p := range problems {
+		lines = append(lines, p.Text)
+	}
 	shade := cli.Yellow
 	switch h.GetState() {
 	case apiv1.HostState_HOST_STATE_OK:
@@ -172,7 +205,7 @@ func hostRow(env *cli.Env, h host, o hostsOptions) []string {
 		shade = cli.Red
 	}
 	row := []string{h.GetName(), env.Stdout.Paint(shade, api.HostStateName(h.GetState())), cli.OrDash(api.HostBehind(h.Host)), cli.OrDash(h.GetVersion()),
-		strings.Join(h.problems(o.long), "\n")}
+		strings.Join(lines, "\n")}
 	if !o.long {
 		return row
 	}
@@ -200,7 +233,11 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	}
 	hosts := r.GetHosts()
 	noteUnreadable(ctx, env, prefix, hosts)
-	cli.ShowEach(env, hosts, cli.MessageJSON, func() { env.PrintHostProgress(ctx, env.Stdout, hosts, apiv1.Stage_STAGE_TRIGGERED, true) })
+	cli.ShowEach(env, hosts, cli.MessageJSON, func() {
+		table := cli.ProgressTable{UpTo: apiv1.Stage_STAGE_TRIGGERED, Versions: true, CauseOnce: env.Stdout.IsTerminal()}
+		env.PrintHostProgress(ctx, env.Stdout, hosts, table)
+		env.NoteStops(cli.ProblemsOf(hosts))
+	})
 	if hidden := api.HiddenError(prefix, gaps); hidden != nil {
 		env.Warn("this may not be about all values: %v", hidden)
 	}

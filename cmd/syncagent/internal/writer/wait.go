@@ -92,7 +92,9 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 	if question.GetUnchanged() {
 		limit += waitTime // the agent first finds the hosts to wait for
 	}
+	endLine := w.showWait(ctx, question)
 	r, err := cli.AskWithin(ctx, limit, w.agent.KV.Wait, question)
+	endLine()
 	if e := api.ErrorOf(err); e != nil {
 		if ctx.Err() != nil {
 			return nil, err // interrupted
@@ -109,19 +111,23 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 // waitFailure reports the progress of each agent. If the question has named hosts, it blames only those: it did not wait for the others.
 func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named []string, what string) error {
 	if !w.env.JSON() {
-		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), w.wait.GetStage(), false)
+		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: true})
 	}
-	var lacking, failed, idle []string
+	var lacking, failed, idle, heldBack []string
 	stage := w.wait.GetStage()
 	unstored, unmirrored := false, stage > apiv1.Stage_STAGE_STORED
 	for _, h := range r.GetHosts() {
+		stopper, held := cli.HeldBack(h.GetError())
 		switch {
 		case len(named) > 0 && !slices.Contains(named, h.GetPeerId()):
 		case h.GetUnmirrored() && h.GetStage() > 0 && stage > apiv1.Stage_STAGE_STORED:
 			idle = append(idle, h.GetName())
 		case h.GetStage() >= stage:
+		case h.GetStage() > 0 && held:
+			heldBack = append(heldBack, h.GetName())
+			failed = withName(failed, stopper)
 		case h.GetStage() > 0 && h.GetError() != "":
-			failed = append(failed, h.GetName())
+			failed = withName(failed, h.GetName())
 		default:
 			lacking, unstored = append(lacking, h.GetName()), unstored || h.GetStage() == 0
 		}
@@ -136,8 +142,8 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 	if len(lacking) > 0 && !unstored {
 		f.Hint = "they have stored it, and are still working or waiting for their turn; `syncagent hosts PATH` shows the progress, --timeout waits longer"
 	}
-	if len(failed) > 0 {
-		f.Message += ": failed on " + strings.Join(failed, ", ")
+	if len(failed)+len(heldBack) > 0 {
+		f.Message += ": " + failedOn(failed, heldBack)
 		f.Hint = "`syncagent status` on the host shows the cause, `syncagent hosts PATH` the progress"
 	}
 	if len(lacking) > 0 {
@@ -146,7 +152,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 	// Without names or a number, hosts that have no mirror are not waited for.
 	if len(idle) > 0 && (len(named) > 0 || w.wait.GetAgents() > 0 && !unmirrored) {
 		f.Message += ": no mirror for it on " + strings.Join(idle, ", ")
-		if len(failed)+len(lacking) == 0 {
+		if len(failed)+len(heldBack)+len(lacking) == 0 {
 			f.Hint = "wait only for hosts that have a mirror for it (`syncagent hosts PATH` shows them), or use --for stored"
 		}
 	}
@@ -161,6 +167,25 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 	}
 	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))
 	return f
+}
+
+// withName adds a name to a list, unless it is empty or there already.
+func withName(names []string, name string) []string {
+	if name == "" || slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
+}
+
+// failedOn names the hosts that have tried a change, and only counts those that their waves have held back.
+func failedOn(failed, heldBack []string) string {
+	switch {
+	case len(failed) == 0:
+		return "held back on " + cli.Some(heldBack)
+	case len(heldBack) == 0:
+		return "failed on " + strings.Join(failed, ", ")
+	}
+	return "failed on " + strings.Join(failed, ", ") + ", and " + cli.NotTried(len(heldBack))
 }
 
 // foundedAlone reports whether the agent has yet to meet another host of its network.

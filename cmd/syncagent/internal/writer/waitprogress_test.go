@@ -1,0 +1,104 @@
+package writer
+
+import (
+	"context"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clitest"
+)
+
+const (
+	stored    = apiv1.Stage_STAGE_STORED
+	mirrored  = apiv1.Stage_STAGE_MIRRORED
+	triggered = apiv1.Stage_STAGE_TRIGGERED
+)
+
+func TestWaitText(t *testing.T) {
+	hosts := []*apiv1.HostProgress{
+		{Name: "off", PeerId: "1", Error: "not connected"},
+		{Name: "next", PeerId: "2", Stage: stored, Error: "mirror m: held back: bad stopped it: exit status 1"},
+		{Name: "canary", PeerId: "3", Stage: mirrored},
+		{Name: "done", PeerId: "4", Stage: triggered},
+		{Name: "idle", PeerId: "5", Stage: stored, Unmirrored: true},
+		{Name: "bad", PeerId: "6", Stage: stored, Error: "mirror m: exit status 1"},
+	}
+	for want, question := range map[string]*apiv1.WaitRequest{
+		"stored 5/6; pending: off": {Stage: stored},
+		"stored 5/6, mirrored 2/5, triggered 1/5; failed: bad; pending: canary, next, off": {Stage: triggered},
+		"stored 2/2, mirrored 2/2": {Stage: mirrored, Hosts: []string{"3", "4"}},
+	} {
+		if got := waitText(question, hosts); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// slowKV answers a wait of a minute when two short ones have come.
+type slowKV struct {
+	apiv1connect.UnimplementedKVHandler
+	looks  atomic.Int32
+	second chan struct{}
+}
+
+func (k *slowKV) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
+	if r.Msg.GetTimeout().AsDuration() < time.Minute {
+		if k.looks.Add(1) == 2 {
+			close(k.second)
+		}
+		return connect.NewResponse(&apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web1", Stage: stored}, {Name: "web2"}}}), nil
+	}
+	select {
+	case <-k.second:
+	case <-ctx.Done():
+	}
+	return connect.NewResponse(&apiv1.WaitResponse{Done: true}), nil
+}
+
+func TestWaitShowsItsProgressOnATerminal(t *testing.T) {
+	t.Parallel()
+	_, handler := apiv1connect.NewKVHandler(&slowKV{second: make(chan struct{})})
+	socket := clitest.Serve(t, handler)
+	shown := clitest.OnTerminal(t, func(terminal *os.File) {
+		env := &cli.Env{Socket: socket, RawStderr: terminal}
+		w := &Writer{env: env, agent: env.Agent()}
+		r, err := w.askWait(t.Context(), &apiv1.WaitRequest{Stage: stored}, time.Minute)
+		if err != nil || !r.GetDone() {
+			t.Errorf("the answer is %v, %v; want that of the wait itself", r, err)
+		}
+	})
+	if !strings.Contains(shown, "s: stored 1/2; pending: web2\r") || !strings.HasSuffix(shown, "\r\033[K") {
+		t.Errorf("printed %q", shown)
+	}
+}
+
+func TestFailedWaitCountsTheHostsThatAreHeldBack(t *testing.T) {
+	const held = "mirror m: held back: web2 stopped it: the check refused it"
+	for _, c := range []struct {
+		errors, named []string // of web1, web2 and web3
+		want          string
+	}{
+		{[]string{held, "mirror m: the check refused it", held}, nil, "failed on web2, and 2 other hosts did not try it"},
+		{[]string{held, "", ""}, []string{"web1"}, "failed on web2, and 1 other host did not try it"},
+		{[]string{"mirror m: held back: another host has stopped it"}, nil, "held back on web1"},
+	} {
+		r := &apiv1.WaitResponse{}
+		for i, text := range c.errors {
+			name := "web" + string(rune('1'+i))
+			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text})
+		}
+		w := &Writer{env: &cli.Env{Format: "json"}, wait: &apiv1.WaitRequest{Stage: triggered}}
+		if e := api.ErrorOf(w.waitFailure(t.Context(), r, c.named, "")); !strings.HasSuffix(e.Message, "agents: "+c.want) {
+			t.Errorf("%q, want %q", e.Message, c.want)
+		}
+	}
+}
