@@ -256,6 +256,9 @@ func (r *running) openStore() error {
 			r.node.PolicyChanged()
 			r.api.Recheck()
 		},
+		InUse: func(ctx context.Context, keys []record.Tag) ([]record.Version, bool) {
+			return r.mirrors.InUse(ctx, keys)
+		},
 		OnWants:    func() { r.node.WantsChanged() },
 		ClockDoubt: r.clock.Doubt,
 	})

@@ -207,6 +207,8 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 		r.Held = one.Held()
 	case c.GetListHolds():
 		r.Holds, err = one.holds(ctx)
+	case c.GetCopies() != nil:
+		r.Copies, err = one.copies(c.GetCopies())
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
 	case c.GetConfirm():

@@ -52,6 +52,7 @@
 //	progress.go    answers --wait; hurry.go passes on that somebody waits
 //	alarms.go      derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
 //	kept.go        has the store keep the versions that mirrors run
+//	copies*.go     asks the mirrors which versions they have, for an erasure
 //	silence.go     decides when an expired value may leave a template, by contacts.go and left.go
 //	renewed.go     translates between the versions of a renewed value
 //

@@ -45,6 +45,7 @@ type Mirror struct {
 	once        bool      // it has Setup.WarnOnce
 	source      *Source   // nil: its values come from something else
 	disk        stall.Probe[fileState]
+	search      stall.Probe[searchResult]
 
 	madeOf recipe                // in the agent
 	target string                // its directory, or its one file

@@ -142,6 +142,9 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkNotErased(differs, r); err != nil {
+		return nil, err
+	}
 	if len(differs) > 0 { // the mirror asks again while one is missing
 		if err := s.o.Store.Recall(ctx, differs); err != nil {
 			return nil, err

@@ -63,6 +63,7 @@ type service struct {
 	stopped    bool      // its last turn said that another host has stopped its change
 	removed    bool      // its end is no fault; set by markRemoved until its next report
 	slot       *commandSlot
+	copiesSlot *commandSlot                     // an erasure asks every second, and must not make the commands of operators fail as busy
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity
 	seen       time.Time                        // the last report

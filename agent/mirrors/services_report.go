@@ -59,6 +59,9 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	answer := &apiv1.ReportMirrorResponse{
 		Questions: one.questionsNow(), Command: one.slot.next(), Turn: turn, TurnAside: turnAside, Revision: reportRevision,
 	}
+	if answer.GetCommand() == nil {
+		answer.Command = one.copiesSlot.next()
+	}
 	if one.gate != nil {
 		answer.Lifted = waitingValues(one.gate.lifted())
 	}
@@ -78,6 +81,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 	if !known {
 		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
 		one.slot = &commandSlot{wake: one.wake}
+		one.copiesSlot = &commandSlot{wake: one.wake, count: 1 << 32} // so that the IDs of the two differ
 	}
 	// After a refused report a service sends one without its identity.
 	if id := identityOf(r); id != one.identity && (id.Journal != "" || one.Journal == "") {
@@ -101,6 +105,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 		s.waves.memory.forgetTried(one.gate.dir)
 	}
 	one.slot.finish(r.GetResult())
+	one.copiesSlot.finish(r.GetResult())
 	return one, now.changes, nil
 }
 

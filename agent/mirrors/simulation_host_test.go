@@ -168,7 +168,9 @@ func (h *simHost) start() {
 		service = h.newService(c, store, log)
 		c.Mirrors, c.Templates = slices.DeleteFunc(c.Mirrors, func(m config.MirrorConfig) bool { return m.Prefix == "/app" }), nil
 	}
-	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, Follow: h.follow, Poll: simPoll})
+	set, err := NewSet(c, Options{
+		Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Network: h.w.network, Peers: h.peers, Ask: h.ask, Follow: h.follow, Poll: simPoll,
+	})
 	h.w.must(err)
 	h.mu.Lock()
 	h.set = set
@@ -224,7 +226,7 @@ func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.
 	answer, err := a.set.Report(ctx, proto.CloneOf(r.Msg))
 	if err == nil && a.earlier {
 		answer.Revision = verdictRevision - 1
-		if c := answer.GetCommand(); c.GetListHolds() {
+		if c := answer.GetCommand(); c.GetListHolds() || c.GetCopies() != nil {
 			answer.Command = &apiv1.MirrorCommand{Id: c.GetId()}
 		}
 	}

@@ -82,6 +82,8 @@ type world struct {
 	store *crdtstore.Store
 	thief *crdtstore.Store // another author
 
+	network record.NetworkID // that the hosts know; zero unless a test needs it, since sortByTurn has none
+
 	count   int               // makes values distinct
 	values  map[string]string // name -> value, as the user wrote them
 	had     map[string]bool   // the states of the store, see core
@@ -210,7 +212,7 @@ func (w *world) bootAllButLast() {
 func (w *world) openStore(top, name string) *crdtstore.Store {
 	s, err := crdtstore.Open(crdtstore.Options{
 		Dir: filepath.Join(top, name), Network: record.NetworkID{1}, Key: simKey(name), Admins: []record.PublicKey{record.KeyOf(simKey("operator"))},
-		Log: quiet(),
+		Log: quiet(), InUse: w.inUse,
 	})
 	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())

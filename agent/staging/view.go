@@ -261,8 +261,8 @@ func (n *View) outcomeOfOverwritten(path string, v record.Version) (crdtstore.Ou
 		if !ended || end.Write == shown.Write || end.Compare(shown) < 0 {
 			return false
 		}
-		_, err := n.snapshot.Version(at, v)
-		return err == nil
+		had, _ := n.HasSlot(at, v) // not its value, which may have been erased
+		return had
 	})
 	if takenBack {
 		return crdtstore.OutcomeTakenBack, nil

@@ -10419,7 +10419,9 @@ type MirrorCommand struct {
 	Confirm   bool                `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	StartAnew *ResetMirrorRequest `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
 	// List all that a confirmation could grant. Mirrors before 0.5.0 send an empty result.
-	ListHolds     bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
+	ListHolds bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
+	// Say what it has of some paths. Mirrors of 0.6.0 or earlier send an empty result.
+	Copies        *MirrorCopiesQuestion `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10489,6 +10491,139 @@ func (x *MirrorCommand) GetListHolds() bool {
 	return false
 }
 
+func (x *MirrorCommand) GetCopies() *MirrorCopiesQuestion {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+// MirrorCopiesQuestion names paths by their hashes, as an order to erase them does.
+type MirrorCopiesQuestion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Network []byte                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
+	// The path keys in that network, of 16 bytes each. At most 10,000.
+	Keys          [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorCopiesQuestion) Reset() {
+	*x = MirrorCopiesQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorCopiesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorCopiesQuestion) ProtoMessage() {}
+
+func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
+func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *MirrorCopiesQuestion) GetNetwork() []byte {
+	if x != nil {
+		return x.Network
+	}
+	return nil
+}
+
+func (x *MirrorCopiesQuestion) GetKeys() [][]byte {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+type MirrorCopies struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The versions of these paths that the mirror has, or may go back to.
+	Uses []*WaitingValue `protobuf:"bytes,1,rep,name=uses,proto3" json:"uses,omitempty"`
+	// It also has a file whose versions it cannot name.
+	Unknown bool `protobuf:"varint,2,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	// Some of the files that may have the paths, and that it is about to remove or replace.
+	Leftovers []string `protobuf:"bytes,3,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
+	// Some of the files that may have them, and that it does not remove on its own.
+	SetAside      []string `protobuf:"bytes,4,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorCopies) Reset() {
+	*x = MirrorCopies{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorCopies) ProtoMessage() {}
+
+func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
+func (*MirrorCopies) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *MirrorCopies) GetUses() []*WaitingValue {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+func (x *MirrorCopies) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
+}
+
+func (x *MirrorCopies) GetLeftovers() []string {
+	if x != nil {
+		return x.Leftovers
+	}
+	return nil
+}
+
+func (x *MirrorCopies) GetSetAside() []string {
+	if x != nil {
+		return x.SetAside
+	}
+	return nil
+}
+
 type MirrorHolds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Holds []*MirrorHold          `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
@@ -10500,7 +10635,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10512,7 +10647,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10525,7 +10660,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -10554,14 +10689,16 @@ type MirrorResult struct {
 	// Only to list_holds.
 	Holds *MirrorHolds `protobuf:"bytes,7,opt,name=holds,proto3" json:"holds,omitempty"`
 	// As in ConfirmMirrorResponse.
-	Released      int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
+	Released int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
+	// Only to copies.
+	Copies        *MirrorCopies `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10573,7 +10710,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10586,7 +10723,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -10645,6 +10782,13 @@ func (x *MirrorResult) GetReleased() int64 {
 	return 0
 }
 
+func (x *MirrorResult) GetCopies() *MirrorCopies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
 // MirrorQuestion asks how far a mirror is with a version of a path.
 type MirrorQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -10660,7 +10804,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10672,7 +10816,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10685,7 +10829,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -10751,7 +10895,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10763,7 +10907,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10776,7 +10920,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -10892,7 +11036,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10904,7 +11048,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10917,7 +11061,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 type WaitingResponse struct {
@@ -10930,7 +11074,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10942,7 +11086,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10955,7 +11099,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -10980,7 +11124,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10992,7 +11136,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11005,7 +11149,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -11046,7 +11190,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11058,7 +11202,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11103,7 +11247,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11115,7 +11259,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11195,7 +11339,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11207,7 +11351,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12203,7 +12347,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tconflicts\x18\x1f \x01(\v2\x1c.syncagent.v1.ConflictAnswerR\tconflicts\x127\n" +
 	"\n" +
 	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
-	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\xb6\x01\n" +
+	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\xf2\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -12211,10 +12355,19 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\x12\x1d\n" +
 	"\n" +
-	"list_holds\x18\x05 \x01(\bR\tlistHolds\"X\n" +
+	"list_holds\x18\x05 \x01(\bR\tlistHolds\x12:\n" +
+	"\x06copies\x182 \x01(\v2\".syncagent.v1.MirrorCopiesQuestionR\x06copies\"D\n" +
+	"\x14MirrorCopiesQuestion\x12\x18\n" +
+	"\anetwork\x18\x01 \x01(\fR\anetwork\x12\x12\n" +
+	"\x04keys\x18\x02 \x03(\fR\x04keys\"\x93\x01\n" +
+	"\fMirrorCopies\x12.\n" +
+	"\x04uses\x18\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x04uses\x12\x18\n" +
+	"\aunknown\x18\x02 \x01(\bR\aunknown\x12\x1c\n" +
+	"\tleftovers\x18\x03 \x03(\tR\tleftovers\x12\x1b\n" +
+	"\tset_aside\x18\x04 \x03(\tR\bsetAside\"X\n" +
 	"\vMirrorHolds\x12.\n" +
 	"\x05holds\x18\x01 \x03(\v2\x18.syncagent.v1.MirrorHoldR\x05holds\x12\x19\n" +
-	"\bon_trial\x18\x02 \x03(\tR\aonTrial\"\xa6\x02\n" +
+	"\bon_trial\x18\x02 \x03(\tR\aonTrial\"\xda\x02\n" +
 	"\fMirrorResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04held\x18\x02 \x03(\tR\x04held\x12\x1a\n" +
@@ -12224,7 +12377,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\v2\x17.syncagent.v1.ErrorInfoR\x05error\x12\x18\n" +
 	"\achanges\x18\x06 \x01(\x03R\achanges\x12/\n" +
 	"\x05holds\x18\a \x01(\v2\x19.syncagent.v1.MirrorHoldsR\x05holds\x12\x1a\n" +
-	"\breleased\x18\x1e \x01(\x03R\breleased\"r\n" +
+	"\breleased\x18\x1e \x01(\x03R\breleased\x122\n" +
+	"\x06copies\x182 \x01(\v2\x1a.syncagent.v1.MirrorCopiesR\x06copies\"r\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -12369,7 +12523,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -12506,28 +12660,30 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*MirrorTurn)(nil),                 // 132: syncagent.v1.MirrorTurn
 	(*ReportMirrorResponse)(nil),       // 133: syncagent.v1.ReportMirrorResponse
 	(*MirrorCommand)(nil),              // 134: syncagent.v1.MirrorCommand
-	(*MirrorHolds)(nil),                // 135: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 136: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 137: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 138: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 139: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 140: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 141: syncagent.v1.WaitingHost
-	nil,                                // 142: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 143: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 144: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 145: syncagent.v1.KnownResponse.Answer
-	nil,                                // 146: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 147: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 148: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 149: google.protobuf.MethodOptions
+	(*MirrorCopiesQuestion)(nil),       // 135: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 136: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 137: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 138: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 139: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 140: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 141: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 142: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 143: syncagent.v1.WaitingHost
+	nil,                                // 144: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 145: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 146: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 147: syncagent.v1.KnownResponse.Answer
+	nil,                                // 148: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 149: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 150: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 151: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	147, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	147, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	147, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	148, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	149, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	149, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	149, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	150, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	14,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	15,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	16,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -12536,15 +12692,15 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	18,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	105, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	13,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	142, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	143, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	144, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	145, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	148, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	144, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	145, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	146, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	147, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	150, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	28,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	148, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	150, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	110, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	35,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -12562,23 +12718,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	48,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	54,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	147, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	149, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	48,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	147, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	149, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	57,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	55,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	10,  // 45: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	68,  // 46: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	148, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	147, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	150, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	149, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	84,  // 49: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	87,  // 50: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	85,  // 51: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	86,  // 52: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	92,  // 53: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	87,  // 54: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	147, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	149, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	101, // 56: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	100, // 57: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	96,  // 58: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -12590,7 +12746,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	100, // 64: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	13,  // 65: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	13,  // 66: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	147, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	149, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	104, // 68: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	13,  // 69: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	108, // 70: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -12600,19 +12756,19 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	34,  // 74: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	110, // 75: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	13,  // 76: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	148, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	150, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	115, // 78: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 79: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	116, // 80: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 81: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	147, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	149, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	54,  // 83: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	141, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	143, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	121, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	120, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	117, // 87: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	146, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	147, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	148, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	149, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
 	131, // 90: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	119, // 91: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	11,  // 92: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
@@ -12620,8 +12776,8 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	131, // 94: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	56,  // 95: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	58,  // 96: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	138, // 97: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	136, // 98: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	140, // 97: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	138, // 98: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
 	131, // 99: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
 	131, // 100: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
 	126, // 101: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
@@ -12638,7 +12794,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	129, // 112: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
 	129, // 113: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
 	131, // 114: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	137, // 115: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	139, // 115: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
 	134, // 116: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
 	132, // 117: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
 	131, // 118: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
@@ -12647,104 +12803,107 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	132, // 121: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
 	131, // 122: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
 	65,  // 123: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	68,  // 124: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	66,  // 125: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	105, // 126: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	135, // 127: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	57,  // 128: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	57,  // 129: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	141, // 130: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	147, // 131: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	13,  // 132: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	147, // 133: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	147, // 134: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	149, // 135: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	12,  // 136: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	14,  // 137: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	36,  // 138: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	38,  // 139: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	41,  // 140: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	15,  // 141: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	17,  // 142: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	43,  // 143: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	22,  // 144: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	26,  // 145: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	31,  // 146: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	32,  // 147: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	34,  // 148: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	109, // 149: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	111, // 150: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	29,  // 151: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	24,  // 152: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	46,  // 153: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	59,  // 154: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	61,  // 155: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	63,  // 156: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	70,  // 157: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	74,  // 158: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	67,  // 159: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	106, // 160: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	76,  // 161: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	78,  // 162: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	80,  // 163: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	65,  // 164: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	123, // 165: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	19,  // 166: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	49,  // 167: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	51,  // 168: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	113, // 169: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	139, // 170: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	72,  // 171: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	82,  // 172: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	88,  // 173: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	90,  // 174: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	93,  // 175: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	102, // 176: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	18,  // 177: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	37,  // 178: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	40,  // 179: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	42,  // 180: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	18,  // 181: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	18,  // 182: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	44,  // 183: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	23,  // 184: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	27,  // 185: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	18,  // 186: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	33,  // 187: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	18,  // 188: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	18,  // 189: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	112, // 190: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	30,  // 191: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	25,  // 192: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	47,  // 193: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	60,  // 194: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	62,  // 195: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	64,  // 196: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	71,  // 197: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	75,  // 198: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	69,  // 199: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	107, // 200: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	77,  // 201: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	79,  // 202: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	81,  // 203: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	66,  // 204: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	133, // 205: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	20,  // 206: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	50,  // 207: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	52,  // 208: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	114, // 209: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	140, // 210: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	73,  // 211: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	83,  // 212: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	89,  // 213: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	91,  // 214: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	94,  // 215: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	103, // 216: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	177, // [177:217] is the sub-list for method output_type
-	137, // [137:177] is the sub-list for method input_type
-	136, // [136:137] is the sub-list for extension type_name
-	135, // [135:136] is the sub-list for extension extendee
-	0,   // [0:135] is the sub-list for field type_name
+	135, // 124: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	131, // 125: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	68,  // 126: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	66,  // 127: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	105, // 128: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	137, // 129: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	136, // 130: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	57,  // 131: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	57,  // 132: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	143, // 133: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	149, // 134: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	13,  // 135: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	149, // 136: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	149, // 137: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	151, // 138: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	12,  // 139: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	14,  // 140: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	36,  // 141: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	38,  // 142: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	41,  // 143: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	15,  // 144: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	17,  // 145: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	43,  // 146: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	22,  // 147: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	26,  // 148: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	31,  // 149: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	32,  // 150: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	34,  // 151: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	109, // 152: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	111, // 153: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	29,  // 154: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	24,  // 155: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	46,  // 156: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	59,  // 157: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	61,  // 158: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	63,  // 159: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	70,  // 160: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	74,  // 161: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	67,  // 162: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	106, // 163: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	76,  // 164: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	78,  // 165: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	80,  // 166: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	65,  // 167: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	123, // 168: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	19,  // 169: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	49,  // 170: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	51,  // 171: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	113, // 172: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	141, // 173: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	72,  // 174: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	82,  // 175: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	88,  // 176: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	90,  // 177: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	93,  // 178: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	102, // 179: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	18,  // 180: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	37,  // 181: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	40,  // 182: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	42,  // 183: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	18,  // 184: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	18,  // 185: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	44,  // 186: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	23,  // 187: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	27,  // 188: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	18,  // 189: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	33,  // 190: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	18,  // 191: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	18,  // 192: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	112, // 193: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	30,  // 194: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	25,  // 195: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	47,  // 196: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	60,  // 197: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	62,  // 198: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	64,  // 199: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	71,  // 200: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	75,  // 201: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	69,  // 202: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	107, // 203: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	77,  // 204: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	79,  // 205: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	81,  // 206: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	66,  // 207: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	133, // 208: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	20,  // 209: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	50,  // 210: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	52,  // 211: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	114, // 212: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	142, // 213: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	73,  // 214: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	83,  // 215: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	89,  // 216: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	91,  // 217: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	94,  // 218: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	103, // 219: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	180, // [180:220] is the sub-list for method output_type
+	140, // [140:180] is the sub-list for method input_type
+	139, // [139:140] is the sub-list for extension type_name
+	138, // [138:139] is the sub-list for extension extendee
+	0,   // [0:138] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -12774,7 +12933,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   135,
+			NumMessages:   137,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -1,0 +1,291 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/rollout"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
+	"syncagent/internal/pause"
+	"syncagent/internal/shell"
+	"syncagent/sync/mirror"
+)
+
+// An erasure has two questions for the mirrors of a host: which versions must the store spare for them, and may the host confirm?
+// Both are answered from what each mirror has at that moment. Nothing is remembered, so a restart changes no answer.
+
+const (
+	copiesWait  = 2 * time.Second // for all answers; other hosts wait three seconds
+	copiesAgain = 20 * time.Millisecond
+)
+
+var (
+	errEarlierService = errors.New("it is of an earlier release: restart it after the upgrade")
+	errServiceDown    = errors.New("its service does not run")
+)
+
+// holder is a mirror that may have copies of values, with its answer.
+type holder struct {
+	name     string
+	word     mirror.State
+	scope    string   // see state.scope
+	template bool     // it may have values that it does not read any more
+	reads    []string // the prefixes and paths of its values
+	do       func(context.Context, *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
+
+	mayHave bool // one of the asked paths is among reads, or may be
+	copies  *apiv1.MirrorCopies
+	uses    []mirror.Planned // of copies
+	err     error            // why there is no answer
+}
+
+// InUse returns the versions of some paths that the store has to spare for the mirrors of this host. Complete is false if a mirror
+// may need others. It may block for two seconds.
+func (s *Set) InUse(ctx context.Context, keys []record.Tag) (used []record.Version, complete bool) {
+	complete = true
+	for _, h := range s.askCopies(ctx, keys) {
+		if h.mayHave && (h.err != nil || h.copies.GetUnknown()) {
+			complete = false
+		}
+		for _, use := range h.uses {
+			last, _ := s.o.Store.LastVersion(use.Path, use.Version)
+			used = append(used, last)
+		}
+	}
+	return used, complete
+}
+
+// Erasing returns why the mirrors of this host keep it from confirming some items, whether or not it has accepted them. Call it after
+// asking the store: until that has dropped a version, a mirror can still fetch it. It may block for two seconds.
+func (s *Set) Erasing(ctx context.Context, items []erasure.Item) (obstacles []erasure.Obstacle) {
+	keys := map[record.Tag]bool{}
+	for _, i := range items {
+		keys[i.Path] = true
+	}
+	asked := erasure.NewSet(items)
+	for _, h := range s.askCopies(ctx, slices.Collect(maps.Keys(keys))) {
+		ended, err := s.firstEnded(h.uses, asked)
+		if err != nil {
+			h.mayHave, h.err = true, err
+		}
+		obstacles = append(obstacles, h.obstacles(ended)...)
+	}
+	return obstacles
+}
+
+// obstacles judges the answer of a mirror. Ended is a path of which it has an erased version; empty: none.
+func (h *holder) obstacles(ended string) (all []erasure.Obstacle) {
+	title := "mirror " + h.name
+	if h.template {
+		title = "template " + h.name
+	}
+	add := func(reason erasure.Reason, format string, args ...any) {
+		all = append(all, erasure.Obstacle{Reason: reason, Detail: title + fmt.Sprintf(format, args...), DetailOf: h.scope})
+	}
+	switch {
+	case ended != "" && h.word == mirror.StateHeld:
+		add(erasure.Mirror, " is held, and still has an old version of %s: repair the change, or run there: syncagent mirror confirm %s",
+			ended, shell.Quote(h.name))
+	case ended != "":
+		add(erasure.Mirror, " is %s, and still has an old version of %s", h.word, ended)
+	case !h.mayHave:
+	case errors.Is(h.err, errEarlierService):
+		add(erasure.EarlierRelease, " may have an old version, and %v", h.err)
+	case h.err != nil:
+		add(erasure.Mirror, " may have an old version, and cannot be asked: %v", h.err)
+	case h.copies.GetUnknown():
+		add(erasure.Mirror, " is %s, and its file may have an old version", h.word)
+	case len(h.copies.GetLeftovers()) > 0:
+		add(erasure.Working, " has yet to remove or replace %s", strings.Join(h.copies.GetLeftovers(), ", "))
+	}
+	if h.mayHave && len(h.copies.GetSetAside()) > 0 {
+		add(erasure.SetAside, " leaves files that may have an old version: %s", strings.Join(h.copies.GetSetAside(), ", "))
+	}
+	return all
+}
+
+// firstEnded returns the lowest path among some versions that the asked or the accepted items end; empty: there is none. The accepted
+// ones count because the item for a rollout's copy may be in another question than the one for its target.
+func (s *Set) firstEnded(uses []mirror.Planned, asked *erasure.Set) (first string, err error) {
+	accepted := s.o.Store.Erasures()
+	if len(uses) == 0 || (asked == nil && accepted == nil) {
+		return "", nil
+	}
+	for i, use := range uses { // a value that was renewed since is the live one, although files know it by its first version
+		uses[i].Version, _ = s.o.Store.LastVersion(use.Path, use.Version)
+	}
+	snap, err := s.o.Store.Store.Snapshot()
+	if err != nil {
+		return "", err
+	}
+	defer snap.Close()
+	for _, use := range uses {
+		stored, err := pathInStore(snap, use.Path, use.Version)
+		if err != nil {
+			return "", err
+		}
+		key := s.o.Network.PathKey(stored)
+		ends := asked.Ends(key, use.Version) || accepted.Ends(key, use.Version)
+		if ends && (first == "" || use.Path < first) {
+			first = use.Path
+		}
+	}
+	return first, nil
+}
+
+// pathInStore returns where the store has a version that files know under a path: there, or in a rollout above it.
+func pathInStore(snap *crdtstore.Snapshot, path string, v record.Version) (string, error) {
+	places := []string{path}
+	for prefix := range record.Prefixes(path) {
+		if prefix != path {
+			places = append(places, rollout.FilePath(prefix, record.Relative(prefix, path)))
+		}
+	}
+	for _, at := range places {
+		if record.CheckPath(at) != nil { // too long or too deep for a rollout
+			continue
+		}
+		if has, err := snap.HasSlot(at, v); err != nil || has {
+			return at, err
+		}
+	}
+	return path, nil
+}
+
+// checkNotErased returns an error if a new directory would be filled with an erased version, because other hosts still run it. This
+// host may have spared that version, but only for the mirrors that had it.
+func (s *Set) checkNotErased(runs map[string]record.Version, r *apiv1.ReportMirrorRequest) error {
+	prefix := r.GetPrepare().GetFill()[0] // only a mirror of one prefix has patterns
+	patterns, invalid := mirror.NewFilter(r.GetInclude(), r.GetExclude(), prefix)
+	var needed []mirror.Planned
+	for path, v := range runs {
+		leftOut := invalid == nil && record.Covers(prefix, path) && !patterns.Takes(record.Relative(prefix, path))
+		if !v.IsZero() && !leftOut {
+			needed = append(needed, mirror.Planned{Path: path, Version: v})
+		}
+	}
+	path, err := s.firstEnded(needed, nil)
+	if path != "" {
+		return api.Errorf(api.CodeBusy, "other hosts hold back a change, and still run an erased version of %s%s", path, staysEmpty)
+	}
+	return err
+}
+
+// askCopies returns the answers of all mirrors that may have some paths.
+func (s *Set) askCopies(ctx context.Context, keys []record.Tag) []*holder {
+	ctx, cancel := context.WithTimeout(ctx, copiesWait)
+	defer cancel()
+	q := &apiv1.MirrorCopiesQuestion{Network: s.o.Network[:]}
+	for _, key := range keys {
+		q.Keys = append(q.Keys, key[:])
+	}
+	mayCover := s.prefixesAbove(keys)
+	var all []*holder
+	for _, h := range append(s.current().holders(), s.services.holders()...) {
+		if h.template && len(h.reads) == 0 && h.word != mirror.StateOK { // it has not said yet what it reads
+			h.reads = []string{"/"}
+		}
+		h.mayHave = slices.ContainsFunc(h.reads, mayCover)
+		if h.mayHave || h.template {
+			all = append(all, h)
+		}
+	}
+	inParallel(len(all), func(i int) { all[i].err = all[i].ask(ctx, q) })
+	return all
+}
+
+// prefixesAbove returns a test for the prefixes that may cover one of some paths. Only the tags of its versions say where a path is, so
+// one without versions may be anywhere.
+func (s *Set) prefixesAbove(keys []record.Tag) func(prefix string) bool {
+	anywhere := func(string) bool { return true }
+	snap, err := s.o.Store.Store.Snapshot()
+	if err != nil {
+		return anywhere
+	}
+	defer snap.Close()
+	above := map[record.Tag]bool{}
+	for _, key := range keys {
+		lists, err := snap.SlotTags(key)
+		if err != nil || len(lists) == 0 {
+			return anywhere
+		}
+		for _, tag := range slices.Concat(lists...) {
+			above[tag] = true
+		}
+	}
+	return func(prefix string) bool { return prefix == "/" || above[s.o.Network.TagOf(prefix)] }
+}
+
+// ask sets copies and uses. A service takes one question at a time.
+func (h *holder) ask(ctx context.Context, q *apiv1.MirrorCopiesQuestion) error {
+	if h.do == nil {
+		return errServiceDown
+	}
+	result, err := h.do(ctx, &apiv1.MirrorCommand{Copies: q})
+	for err != nil && codeOf(err) == api.CodeBusy && pause.For(ctx, copiesAgain) {
+		result, err = h.do(ctx, &apiv1.MirrorCommand{Copies: q})
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("it has not answered in time")
+	case err != nil:
+		return err
+	case result.GetCopies() == nil:
+		return errEarlierService
+	}
+	h.copies = result.GetCopies()
+	h.uses, err = waitingOf(h.copies.GetUses())
+	return err
+}
+
+// holders returns all mirrors of the group. Those that are paused answer from their files.
+func (g *group) holders() (all []*holder) {
+	for _, one := range g.list {
+		status := one.Status()
+		h := &holder{name: one.title, word: status.State, scope: scopeOf(one.mode, status.Prefix), reads: []string{status.Prefix}, do: one.do}
+		if one.template != nil {
+			h.template, h.reads = true, one.templateReads()
+		}
+		all = append(all, h)
+	}
+	return all
+}
+
+// templateReads returns the paths and prefixes that a template reads, or read before it was paused.
+func (one *Mirror) templateReads() (reads []string) {
+	if !one.paused {
+		return one.template.UsedPaths()
+	}
+	for key := range one.template.LastValues() {
+		reads = append(reads, cmp.Or(strings.TrimSuffix(key, "/"), "/"))
+	}
+	return reads
+}
+
+// holders returns all services, also those that do not run.
+func (s *services) holders() (all []*holder) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.list {
+		h := &holder{name: one.shownAs, word: one.word(), scope: scopeOf(one.Mode, one.Prefix), reads: []string{cmp.Or(one.singleValue(), one.Prefix)}}
+		if one.Mode == api.ModeTemplate {
+			h.template, h.reads = true, one.Uses
+		}
+		if one.gone.IsZero() {
+			h.do = one.copiesSlot.do
+		}
+		all = append(all, h)
+	}
+	slices.SortFunc(all, func(a, b *holder) int { return strings.Compare(a.name, b.name) })
+	return all
+}
