@@ -48,6 +48,12 @@ syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; synca
 				"web2: ! runuser -u other cat /run/shop-secrets/db-password",
 		},
 		example{begins: "(umask 077", on: "web1", then: current + noLineFeed},
+		example{
+			begins: "syncagent rm", on: "web1", with: map[string]string{"erase": "erase -y"},
+			before: "web1: printf taken-back | syncagent put /secrets/shop/api-token - --wait all --for triggered\n" +
+				"web1: grep -rq taken-back /var/lib/syncagent\nweb2: grep -rq taken-back /var/lib/syncagent",
+			then: current + "web1: ! grep -rs taken-back /var/lib/syncagent*\nweb2: ! grep -rs taken-back /var/lib/syncagent* /run/shop-secrets",
+		},
 		example{begins: "syncagent compact", on: "web1 web2", then: current},
 		example{begins: "for dir in", on: "web4"},
 		example{begins: "web1$ age", except: "age is not on these hosts"},
