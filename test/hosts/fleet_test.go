@@ -73,7 +73,11 @@ func TestFleet(t *testing.T) {
 		example{begins: "web1$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
 		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3") + "web3: " + setUpByJoin},
-		example{begins: "web1$ syncagent hosts -l", then: "web1: syncagent get /motd | grep still; syncagent get /ready"},
+		example{
+			begins: "syncagent acl revoke", on: "web1",
+			before: "web1: timeout 90 sh -c 'until syncagent hosts -l | grep -c invite-hosts,invite-hosts-2 | grep -x 2; do sleep 0.2; done'",
+			then:   "web3: syncagent put /motd still --wait all\nweb1: syncagent get /motd | grep still; syncagent get /ready",
+		},
 		example{begins: "for host in", on: "web1", before: "web1: " + wipe + "web2: " + wipe + "web3: " + wipe},
 		example{
 			begins: "install -m 0644 syncagent.yaml", on: "web3 web1 web2",

@@ -22,10 +22,12 @@ func TestPolicy(t *testing.T) {
 			then: "web3: syncagent put /both/y two --wait web1",
 		},
 		example{
-			begins: "syncagent acl pending", on: "web1", before: "web1: syncagent token\nweb4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
+			begins: "web2$ syncagent compact",
+			before: `web1: syncagent token
+				web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent
+				web1: syncagent acl admit web4`,
 			then: "web4: syncagent put /both/x one --wait web1",
 		},
-		example{begins: "web2$ syncagent compact"},
 		example{
 			begins: "web1$ syncagent acl retire", before: "web2: " + lost,
 			then: "web3: ! syncagent acl can web2 read /certs\nweb3: syncagent get /certs/late | grep yes",
