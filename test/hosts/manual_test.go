@@ -14,7 +14,7 @@ func TestManual(t *testing.T) {
 	}
 	r.read("docs/import-export.md",
 		example{begins: "web1$ syncagent import ./data", before: "web1: mkdir data; echo 1 | tee data/app.ini data/old.ini", then: "web2: syncagent get /data/old.ini"},
-		example{begins: "web1$ rm data/old.ini", then: "web2: ! syncagent get /data/old.ini"},
+		example{begins: "web1$ rm data/old.ini", then: "web1: syncagent import ./data /data --delete\nweb2: ! syncagent get /data/old.ini"},
 		example{begins: "syncagent import /etc/letsencrypt", except: "certificates_test.go has links of certbot"},
 		example{begins: "git archive", except: "git is not on these hosts, so examples.txtar types it"},
 		example{
