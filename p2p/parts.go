@@ -72,7 +72,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		return nil, err
 	}
 	n.closePeer = peerCloser(n.host.Network(), log)
-	n.watch = &watch{loaded: n.isLoaded, self: me.id, sessions: sessions, net: n.host.Network(), closePeer: n.closePeer, dropped: map[peer.ID]time.Time{}}
+	n.watch = &watch{loaded: n.isLoaded, self: me.id, sessions: sessions, closePeer: n.closePeer, acknowledges: acknowledger(n.host.Network())}
 	n.partition = &partition{own: codec.LowestOf(me.public), sessions: sessions, wake: pause.NewSignal()}
 	n.runs = &runs{own: newRunID(), sessions: sessions, net: n.host.Network(), replica: replica, seen: map[record.PublicKey][]*sighting{}}
 	n.departures = &departures{at: map[record.PublicKey]time.Time{}}
@@ -93,9 +93,9 @@ func assemble(o Options, me identity) (*Node, error) {
 	n.policies = &policyExchange{self: me.public, open: open, limits: n.limits, replica: replica, log: log, lines: lines,
 		exchanging: make(limits.Semaphore, 1)}
 	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
-		replica: replica, until: map[record.PublicKey]time.Time{}}
+		host: n.host, replica: replica, until: map[record.PublicKey]time.Time{}}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
-		book: book, onDemand: n.onDemand, life: life, meter: n.meter, replica: replica}
+		book: book, onDemand: n.onDemand, departures: n.departures, life: life, meter: n.meter, replica: replica}
 	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, loaded: n.isLoaded, querier: n.querier,
 		bootstrap: n.gate.Bootstrap, calls: map[record.PublicKey]*call{}}
 	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,

@@ -229,7 +229,8 @@ func TestQuerierFindsARelay(t *testing.T) {
 		keys, policy := testMembers(t, 4)
 		a, relay, far, off := newFake(keys[0], policy), newSession(policy.Keys[1], member), policy.Keys[2], policy.Keys[3]
 		there := &querier{onDemand: &onDemand{sessions: newSessionTable()}, sessions: tableOf(newSession(far, member))}
-		q := &querier{onDemand: &onDemand{sessions: newSessionTable()}, self: a.self, sessions: tableOf(relay), routes: newRouteTable(), life: &lifetime{}, meter: testMeter(t, a, nil), replica: a,
+		demand := &onDemand{sessions: newSessionTable(), replica: a, connections: defaultConnections}
+		q := &querier{onDemand: demand, self: a.self, sessions: tableOf(relay), routes: newRouteTable(), life: &lifetime{}, meter: testMeter(t, a, nil), replica: a,
 			relayed: newRelayedTable(), dialFailure: func(peer.ID) string { return "no route" }}
 		q.life.begin(func() {})
 		q.open = servedBy(t, a.self, func(_ context.Context, _ *session, f *codec.Conn) error {

@@ -38,7 +38,7 @@ func (q *querier) unreachableError(member record.PublicKey) error {
 // querier asks members about their state, and finds relays to those that are not connected (query_search.go). It also is such a relay
 // for others. It replicates nothing.
 //
-// Questions run on the goroutine of the caller; only a search has goroutines of its own. It has no lock: routes has its own.
+// Questions run on the goroutine of the caller; only a search has goroutines of its own. It has no lock: routes and slow have their own.
 type querier struct {
 	self        record.PublicKey
 	sessions    *sessionTable
@@ -46,6 +46,8 @@ type querier struct {
 	relayed     *relayedTable
 	book        *addrbook.Book
 	onDemand    *onDemand
+	departures  *departures
+	slow        slowMembers
 	open        opener
 	dialFailure func(peer.ID) string
 	life        *lifetime
@@ -70,10 +72,29 @@ type answerer struct {
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
 // type. A question that fails just after the peer has connected is repeated: it may have gone into a twin that the peer refused.
-// So is one whose relay has gone since the last search.
+// So is one whose relay has gone since the last search. A member that has left questions unanswered gets a rest first.
 func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) ([]byte, error) {
+	if !q.slow.awaitTurn(ctx, s) {
+		return nil, errNoAnswer
+	}
+	began := time.Now()
+	answer, err := q.askAndRepeat(ctx, s, proto, question, payload)
+	switch {
+	case isAnswer(err):
+		q.slow.forget(s.key)
+	case time.Since(began) >= unansweredAfter && !s.neighbour().line.Slow():
+		q.slow.noteUnanswered(s.key, began)
+	}
+	return answer, err
+}
+
+// isAnswer reports whether the error of a question says that the peer has answered.
+func isAnswer(err error) bool {
+	return err == nil || errors.Is(err, errUnknown) || errors.Is(err, codec.ErrRefused) || errors.Is(err, codec.ErrInvalid)
+}
+
+func (q *querier) askAndRepeat(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) ([]byte, error) {
 	answer, err := q.askOnce(ctx, s, proto, question, payload)
-	answered := err == nil || errors.Is(err, errUnknown) || errors.Is(err, codec.ErrRefused) || errors.Is(err, codec.ErrInvalid)
 	if s.over != nil && errors.As(err, new(deadRouteError)) && ctx.Err() == nil {
 		other, err := q.findRoute(ctx, s.key)
 		if err != nil {
@@ -82,7 +103,7 @@ func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, questi
 		return q.askOnce(ctx, other, proto, question, payload)
 	}
 	young := s.over == nil && time.Since(s.since) < limits.Dead
-	if answered || !young || !pause.For(ctx, twinWait) || !q.sessions.hasMember(s.key) {
+	if isAnswer(err) || !young || !pause.For(ctx, twinWait) || !q.sessions.hasMember(s.key) {
 		return answer, err
 	}
 	return q.askOnce(ctx, s, proto, question, payload)

@@ -36,7 +36,7 @@ func (q *querier) delayOf(member record.PublicKey) time.Duration {
 	if s := q.sessions.member(member); s != nil {
 		return s.delay()
 	}
-	if q.relayed.relay(member) != nil || q.routes.isSought(member) {
+	if q.relayed.relay(member) != nil || q.routes.isSought(member) || q.onDemand.isShakingHands(member) {
 		return relayedWait
 	}
 	if q.onDemand.isAwaited(member) { // a search follows

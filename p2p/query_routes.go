@@ -16,19 +16,20 @@ type routeTable struct {
 	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
 	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
 	sought   map[record.PublicKey]bool             // the goals of the present or next search
+	missed   map[record.PublicKey]*miss            // in a large network, the goals that searches have not found
 	searched time.Time                             // when the last search ended that has asked everybody
 }
 
 func newRouteTable() *routeTable {
 	return &routeTable{indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{},
-		sought: map[record.PublicKey]bool{}}
+		sought: map[record.PublicKey]bool{}, missed: map[record.PublicKey]*miss{}}
 }
 
 // lookUp returns the session of a member that was found behind a relay, or nil, and whether a new search may find more.
 func (t *routeTable) lookUp(member record.PublicKey) (s *session, outdated bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.indirect[member], time.Since(t.searched) > searchAgain
+	return t.indirect[member], time.Since(t.searched) > searchAgain && !t.missed[member].rests()
 }
 
 func (t *routeTable) seek(member record.PublicKey) {
@@ -48,6 +49,9 @@ func (t *routeTable) outdate() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.searched = time.Time{}
+	for _, m := range t.missed {
+		m.near = retry{}
+	}
 }
 
 func (t *routeTable) goals() []record.PublicKey {
@@ -73,6 +77,9 @@ func (t *routeTable) add(found map[record.PublicKey]*session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.Copy(t.indirect, found)
+	for k := range found {
+		delete(t.missed, k)
+	}
 }
 
 func (t *routeTable) failures() map[record.PublicKey]record.PublicKey {

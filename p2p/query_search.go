@@ -38,6 +38,7 @@ const (
 func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
 	if q.onDemand.applies() {
 		q.onDemand.connect(ctx, member)
+		q.onDemand.awaitHandshake(ctx, member)
 	}
 	return q.findRoute(ctx, member)
 }
@@ -81,14 +82,25 @@ func (q *querier) awaitSearch(ctx context.Context, member record.PublicKey) bool
 }
 
 // searchSought looks for ways to the members that callers have asked for, also meanwhile. It stops there: a search for a member that is
-// off asks the whole network.
+// off asks the whole network. A large network cannot afford that often, see query_missed.go.
 func (q *querier) searchSought() {
 	if !q.life.enter() {
 		return
 	}
 	defer q.life.leave()
+	isLarge := q.onDemand.isPartial()
+	if goals := q.routes.goals(); isLarge && !slices.ContainsFunc(goals, q.needsWideSearch) {
+		q.searchNear(goals)
+		q.noteMisses(goals, false)
+		q.routes.endNearSearch(goals)
+		return
+	}
 	sr := q.search(context.Background(), q.routes.goals, maxRelays, searchWait)
+	goals := q.routes.goals()
 	q.routes.endSearch(sr.found, !sr.ended)
+	if isLarge && !sr.ended {
+		q.noteMisses(goals, true)
+	}
 }
 
 // searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.

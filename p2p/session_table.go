@@ -15,6 +15,8 @@ import (
 
 // sessionTable holds the sessions of the connected peers. Only Node adds and removes them, under Node.mu; the parts look them up. It
 // is safe for concurrent use, and takes no other lock while it holds mu.
+//
+// A mute member (see watch) counts as not connected. Only of, all and muted return its session.
 type sessionTable struct {
 	mu   sync.Mutex
 	byID map[peer.ID]*session
@@ -37,6 +39,25 @@ func (t *sessionTable) remove(p peer.ID) {
 	t.ring = nil
 }
 
+func (t *sessionTable) setMute(s *session, isMute bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.mute.Store(isMute)
+	t.ring = nil
+}
+
+// muted returns the sessions of the mute members.
+func (t *sessionTable) muted() (muted []*session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.byID {
+		if s.mute.Load() {
+			muted = append(muted, s)
+		}
+	}
+	return muted
+}
+
 // of returns the session of a peer, or nil.
 func (t *sessionTable) of(p peer.ID) *session {
 	t.mu.Lock()
@@ -46,7 +67,7 @@ func (t *sessionTable) of(p peer.ID) *session {
 
 // member returns the session of a member that this agent is connected to, or nil.
 func (t *sessionTable) member(k record.PublicKey) *session {
-	if s := t.of(k.PeerID()); s != nil && s.role == member {
+	if s := t.of(k.PeerID()); s != nil && s.role == member && !s.mute.Load() {
 		return s
 	}
 	return nil
@@ -70,7 +91,7 @@ func (t *sessionTable) sorted() []*session {
 	defer t.mu.Unlock()
 	if t.ring == nil {
 		for _, s := range t.byID {
-			if s.role == member {
+			if s.role == member && !s.mute.Load() {
 				t.ring = append(t.ring, s)
 			}
 		}

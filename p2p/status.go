@@ -99,6 +99,9 @@ func (n *Node) ConnectedPeers() []PeerStatus {
 	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() chainEnds { return endsOf(n.replica.Vector(n.me.public)) })
 	out := make([]PeerStatus, 0, len(sessions))
 	for _, s := range sessions {
+		if s.mute.Load() {
+			continue
+		}
 		p := PeerStatus{Peer: s.key, Alias: rights.Alias(s.key), Member: rights.Member(s.key), Connected: true, LastArriving: s.line.LastArriving()}
 		p.FutileSyncs = n.syncer.futile.of(s.key)
 		s.mu.Lock()

@@ -25,7 +25,9 @@ func (n *Node) tickLoop(ctx context.Context) {
 	for pause.ForBeat(ctx, hintEvery) {
 		now := time.Now()
 		n.sampleLines()
-		n.watch.look(now)
+		for _, s := range n.watch.look(now) {
+			n.toggleMute(s)
+		}
 		n.events.Flush()
 		n.addrs.look(now)
 		reportDiverged(n.divergence())

@@ -8,10 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
+
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/dial"
+	"syncagent/p2p/internal/nethost"
 )
 
 const (
@@ -28,6 +31,7 @@ const (
 type onDemand struct {
 	self        record.PublicKey
 	connections int // Options.Connections
+	host        host.Host
 	sessions    *sessionTable
 	book        *addrbook.Book
 	dialer      *dial.Dialer
@@ -46,8 +50,11 @@ func (od *onDemand) applies() bool {
 	if connected < neighbours || connected >= dialsUpTo*od.connections {
 		return false
 	}
-	return len(od.replica.Rights().Members())-1 > od.connections && !od.rush.lasts()
+	return od.isPartial() && !od.rush.lasts()
 }
+
+// isPartial reports whether the network has too many members to dial them all.
+func (od *onDemand) isPartial() bool { return len(od.replica.Rights().Members())-1 > od.connections }
 
 // isUndialled reports whether a member is not connected although nothing is known to be in the way.
 func (od *onDemand) isUndialled(k record.PublicKey) bool {
@@ -77,6 +84,27 @@ func (od *onDemand) connect(ctx context.Context, k record.PublicKey) {
 	od.dial(k)
 	for pause.For(ctx, demandPoll) {
 		if !od.isUndialled(k) {
+			return
+		}
+	}
+}
+
+// isShakingHands reports whether the kernel of an undialled member of a large network has taken our connection, and the member has not
+// answered on it yet.
+func (od *onDemand) isShakingHands(k record.PublicKey) bool {
+	return nethost.LastHandshake(od.host, k.PeerID()).Lasts() && od.isPartial() && od.isUndialled(k)
+}
+
+// awaitHandshake waits while isShakingHands holds, for at most half of the caller's time. A question through a relay would cost the busy
+// member a second handshake.
+func (od *onDemand) awaitHandshake(ctx context.Context, k record.PublicKey) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	for od.isShakingHands(k) {
+		if !pause.For(ctx, patiencePoll) {
 			return
 		}
 	}

@@ -3,7 +3,6 @@ package p2p
 import (
 	"cmp"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
@@ -21,7 +20,7 @@ const (
 	measureEvery = 30 * time.Second // the round trip to a neighbour
 	// restingEvery is the same for the others; jittered. It has to stay below limits.Idle, after which they end the control stream.
 	restingEvery = 90 * time.Second
-	droppedFor   = 10 * time.Minute // how long a peer is remembered that was closed as silent
+	slowFor      = 10 * time.Minute // after a mute peer has answered, it does not become mute again
 	// A host that has got fewer reports of a silent peer sends one too: where connections are few, others may have got none.
 	enoughReports = 4
 )
@@ -35,16 +34,32 @@ const (
 //   - Another host reports the peer as silent. A report leads to a ping and no more, so a false one closes nothing.
 //   - A neighbour has fallen silent, so this host may be cut off from many.
 //
+// A silent peer whose kernel acknowledges our packets is frozen or overloaded, and a new connection would only add to its load. So it
+// becomes *mute*: it does not count as connected, but its connection stays for limits.Lull, and its next frame brings it back.
+//
 // Node.tickLoop calls look, and owns all state.
 type watch struct {
-	self      peer.ID
-	sessions  *sessionTable
-	net       network.Network
-	closePeer func(peer.ID)
-	loaded    func() bool // see Node.isLoaded
+	self         peer.ID
+	sessions     *sessionTable
+	acknowledges func(peer.ID) bool // see nethost.Acknowledges
+	closePeer    func(peer.ID)
+	loaded       func() bool // see Node.isLoaded
 
-	looked  time.Time
-	dropped map[peer.ID]time.Time // when peers were last closed as silent
+	looked time.Time
+}
+
+// health is what the silence of a peer means.
+type health int
+
+const (
+	alive health = iota
+	mute
+	dead
+)
+
+// acknowledger returns watch.acknowledges for a network.
+func acknowledger(nw network.Network) func(peer.ID) bool {
+	return func(p peer.ID) bool { return slices.ContainsFunc(nw.ConnsToPeer(p), nethost.Acknowledges) }
 }
 
 // pingState is what watch keeps of one session.
@@ -53,6 +68,7 @@ type pingState struct {
 	open       bool      // nothing has come from the peer since a ping
 	since      time.Time // of the first such ping
 	received   int64     // session.lastReceived then
+	returned   time.Time // when it last ceased to be mute
 }
 
 // ring returns the connected members, and a function that reports whether the one at an index is a neighbour.
@@ -66,30 +82,32 @@ func (w *watch) ring() (members []*session, isNeighbour func(i int) bool) {
 }
 
 // look sends the pings that are due, and closes the connections of peers that stay silent although they were pinged, or could not be: a
-// dead connection may accept what is written for long, or block a stream that is being opened.
-func (w *watch) look(now time.Time) {
+// dead connection may accept what is written for long, or block a stream that is being opened. It returns the members that have become
+// mute, or have ceased to be.
+func (w *watch) look(now time.Time) (changed []*session) {
 	late := max(0, now.Sub(cmp.Or(w.looked, now))-hintEvery)
 	w.looked = now
+	changed = w.lookAtMute(now, late)
 	var lost []record.PublicKey
 	mayBeCutOff := false
 	members, isNeighbour := w.ring()
 	for i, s := range members {
-		p := &s.pings
-		p.open = p.open && p.received == s.lastReceived.Load()
+		found := w.judge(s, now, late)
+		if found != alive && (isNeighbour(i) || s.reports.Load() < enoughReports) {
+			lost = append(lost, s.key)
+		}
 		switch {
-		case p.open && w.isDead(s, now, late):
-			if isNeighbour(i) || s.reports.Load() < enoughReports {
-				lost = append(lost, s.key)
-			}
+		case found == dead:
 			mayBeCutOff = mayBeCutOff || isNeighbour(i)
-			w.drop(s, now)
+			w.drop(s)
+		case found == mute:
+			changed = append(changed, s)
 		case s.pingIsDue(now, isNeighbour(i)):
-			s.notePing(now)
-			s.pingSignal.Notify()
+			s.pingNow(now)
 		}
 	}
 	if len(lost) == 0 {
-		return
+		return changed
 	}
 	report := codec.EncodeKeys(lost)
 	for _, s := range members {
@@ -98,6 +116,28 @@ func (w *watch) look(now time.Time) {
 		}
 		s.tell(codec.FrameSilent, report)
 	}
+	return changed
+}
+
+// lookAtMute is look for the mute members. It returns those that have sent something.
+func (w *watch) lookAtMute(now time.Time, late time.Duration) (returned []*session) {
+	for _, s := range w.sessions.muted() {
+		switch {
+		case s.pings.received != s.lastReceived.Load():
+			s.pings.returned = now
+			returned = append(returned, s)
+		case w.judge(s, now, late) == dead:
+			w.drop(s)
+		case s.pingIsDue(now, true): // so that its kernel has something to acknowledge
+			s.pingNow(now)
+		}
+	}
+	return returned
+}
+
+func (s *session) pingNow(now time.Time) {
+	s.notePing(now)
+	s.pingSignal.Notify()
 }
 
 func (s *session) pingIsDue(now time.Time, isNeighbour bool) bool {
@@ -125,23 +165,30 @@ func (s *session) notePing(now time.Time) {
 	}
 }
 
-// isDead judges a peer that has not answered a ping. This process has come late by some time, in which it may not have read the answer.
-func (w *watch) isDead(s *session, now time.Time, late time.Duration) bool {
-	patience := s.answersWithin() + late
-	// If its kernel takes our packets, it may only be slow. To connect again would make it slower.
-	maybeSlow := now.Sub(w.dropped[s.id]) < droppedFor || w.loaded()
-	if maybeSlow && slices.ContainsFunc(w.net.ConnsToPeer(s.id), nethost.Delivered) {
-		patience += limits.Lull
+// judge looks at the pings of a peer. This process has come late by some time, in which it may not have read the answer.
+func (w *watch) judge(s *session, now time.Time, late time.Duration) health {
+	p := &s.pings
+	p.open = p.open && p.received == s.lastReceived.Load()
+	switch {
+	case !p.open || !s.isOverdue(now, late):
+		return alive
+	case !w.acknowledges(s.id) || s.isOverdue(now, late+limits.Lull):
+		return dead
+	case w.loaded() || now.Sub(p.returned) < slowFor: // it is more likely to be slow than frozen
+		return alive
 	}
-	silent := min(s.silentFor(), limits.Silent+now.Sub(s.pings.since)+hintEvery/2) // or a millisecond would cost another look
-	return s.line.Dead(silent, limits.Silent+patience)
+	return mute
 }
 
-func (w *watch) drop(s *session, now time.Time) {
-	maps.DeleteFunc(w.dropped, func(_ peer.ID, at time.Time) bool { return now.Sub(at) >= droppedFor })
-	w.dropped[s.id] = now
+// isOverdue reports whether the answer to an open ping should have come, even with some more time.
+func (s *session) isOverdue(now time.Time, more time.Duration) bool {
+	silent := min(s.silentFor(), limits.Silent+now.Sub(s.pings.since)+hintEvery/2) // or a millisecond would cost another look
+	return s.line.Dead(silent, limits.Silent+s.answersWithin()+more)
+}
+
+func (w *watch) drop(s *session) {
 	s.noteClosing("peer is silent, connection closed", slog.Duration("for", s.silentFor().Round(time.Second)))
-	s.touch() // once
+	s.pings.open = false // once
 	go w.closePeer(s.id)
 }
 
@@ -170,6 +217,9 @@ func (s *session) answersWithin() time.Duration {
 // noteRoundTrip takes the time that the answer to a ping took. A busy peer gets more time on its streams, too.
 func (s *session) noteRoundTrip(rtt time.Duration) {
 	s.line.SetPatience(min(4*rtt, limits.Lull))
+	if rtt < promptPong {
+		s.promptPongs.Add(1)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rtt = rtt

@@ -1,12 +1,16 @@
 package p2p
 
 import (
+	"io"
+	"net"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/testslow"
@@ -107,36 +111,106 @@ func TestQuestionFindsADeadConnectionAtRest(t *testing.T) {
 	})
 }
 
-// TestSlowPeerIsNotDroppedInALoop needs real sockets: the kernel says whether the peer takes our packets.
-func TestSlowPeerIsNotDroppedInALoop(t *testing.T) {
-	hs := cluster(t, 2)
-	loaded := false
-	w := &watch{loaded: func() bool { return loaded }, net: hs[0].node.host.Network(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
-	now := time.Now()
-	unanswered := func(d time.Duration) *session {
-		s := newSession(hs[1].self, member)
-		s.rtt = time.Millisecond
-		s.lastReceived.Store(int64(uptime() - limits.Silent - d))
-		s.notePing(now.Add(-d))
-		return s
-	}
+func TestSilenceOfAPeer(t *testing.T) {
 	const slow = 2 * limits.Dead
-	if !w.isDead(unanswered(slow), now, 0) {
-		t.Fatal("a silent peer is not dropped the first time")
+	for name, c := range map[string]struct {
+		unanswered                     time.Duration
+		acknowledges, loaded, returned bool
+		want                           health
+	}{
+		"the pong is not due":        {unanswered: limits.Dead / 2, want: alive},
+		"its power has failed":       {unanswered: slow, loaded: true, want: dead},
+		"it is frozen":               {unanswered: slow, acknowledges: true, want: mute},
+		"the network is loaded":      {unanswered: slow, acknowledges: true, loaded: true, want: alive},
+		"it was only slow last time": {unanswered: slow, acknowledges: true, returned: true, want: alive},
+		"it stays frozen":            {unanswered: slow + limits.Lull, acknowledges: true, returned: true, want: dead},
+	} {
+		w := &watch{loaded: func() bool { return c.loaded }, acknowledges: func(peer.ID) bool { return c.acknowledges }}
+		s, now := newSession(record.PublicKey{1}, member), time.Now()
+		s.rtt = time.Millisecond
+		s.lastReceived.Store(int64(uptime() - limits.Silent - c.unanswered))
+		s.notePing(now.Add(-c.unanswered))
+		if c.returned {
+			s.pings.returned = now
+		}
+		if got := w.judge(s, now, 0); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
 	}
-	loaded = true
-	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time in a loaded network")
-	loaded = false
-	w.drop(unanswered(slow), now)
-	eventuallyIn(t, time.Minute, func() bool { return !w.isDead(unanswered(slow), now, 0) }, "it gets more time after that")
-	if !w.isDead(unanswered(slow+limits.Lull), now, 0) {
-		t.Error("a peer that hangs is never dropped")
+}
+
+// gatedWriter passes nothing on while its lock is held.
+type gatedWriter struct {
+	io.Writer
+	gate *sync.RWMutex
+}
+
+func (w gatedWriter) Write(b []byte) (int, error) {
+	w.gate.RLock()
+	defer w.gate.RUnlock()
+	return w.Writer.Write(b)
+}
+
+// freezable returns an address of an agent at which it seems frozen while the lock is held.
+func freezable(t *testing.T, h *agent) (address string, frozen *sync.RWMutex) {
+	to := hostPortOf(t, h)
+	l, tcp := listener(t)
+	frozen = &sync.RWMutex{}
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(gatedWriter{to, frozen}, from)
+		_ = to.Close()
+	}
+	go func() {
+		for {
+			caller, err := l.Accept()
+			if err != nil {
+				return
+			}
+			called, err := tcp.DialContext(t.Context(), "tcp", to)
+			if err != nil {
+				_ = caller.Close()
+				continue
+			}
+			go pass(called, caller)
+			go pass(caller, called)
+		}
+	}()
+	return must(manet.FromNetAddr(l.Addr())).String() + "/p2p/" + h.self.String(), frozen
+}
+
+// TestFrozenPeerIsSkippedAndKeepsItsConnection needs real sockets: the kernel says whether the peer takes our packets.
+func TestFrozenPeerIsSkippedAndKeepsItsConnection(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	keys, policy := testMembers(t, 2)
+	b := start(t, "b", newFake(keys[1], policy), Options{})
+	address, frozen := freezable(t, b)
+	a := start(t, "a", newFake(keys[0], policy), Options{Listen: []string{}, Bootstrap: []string{address}})
+	eventually(t, func() bool {
+		s := a.node.sessions.member(b.self)
+		return s != nil && s.promptPongs.Load() > 0
+	}, "b answers a ping")
+	conns := a.node.host.Network().Conns()
+
+	frozen.Lock()
+	thaw := sync.OnceFunc(frozen.Unlock)
+	defer thaw()
+	eventuallyIn(t, limits.Lull, func() bool { return connectedPeers(a) == 0 && len(a.node.LastHeard()) == 1 }, "b counts as gone")
+	if running := a.node.Undialled(t.Context()); len(running) > 0 {
+		t.Error("a wait for connected hosts would wait for it")
+	}
+	b.publish([]byte("v"), "/meanwhile")
+	thaw()
+	eventually(t, func() bool { return connectedPeers(a) == 1 && equal(a, b)() }, "b is back")
+	if slices.ContainsFunc(conns, network.Conn.IsClosed) {
+		t.Error("the connection was closed")
 	}
 }
 
 func TestSilentPeerIsReportedUnlessManyHaveDoneSo(t *testing.T) {
 	for reports, want := range map[int]int{0: 1, enoughReports: 0} {
-		w := &watch{loaded: func() bool { return false }, sessions: newSessionTable(), closePeer: func(peer.ID) {}, dropped: map[peer.ID]time.Time{}}
+		w := &watch{loaded: func() bool { return false }, sessions: newSessionTable(), closePeer: func(peer.ID) {},
+			acknowledges: func(peer.ID) bool { return false }}
 		_, policy := testMembers(t, neighbours+1)
 		for _, k := range policy.Keys {
 			w.sessions.add(newSession(k, member))

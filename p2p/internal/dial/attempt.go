@@ -44,10 +44,13 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		}
 		d.o.Gate.Pin(a.Text, r.id)
 	}
+	began := time.Now()
 	r.err = d.orByQUIC(ctx, r.id, a.addrs, func() (err error) {
 		r.answered, err = d.connectBy(ctx, r.id, a)
 		return err
 	})
+	h := nethost.LastHandshake(d.o.Host, r.id)
+	r.slow = r.err != nil && !h.Began.Before(began) && h.Took() >= slowAfter
 	return r
 }
 

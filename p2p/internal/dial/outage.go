@@ -1,6 +1,9 @@
 package dial
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+)
 
 // A peer that is off is dialled for ever, every few seconds, so that a cut ends quickly (G11). By TCP that costs a few hundred bytes,
 // but by QUIC 13 KB for each address. So QUIC is dialled when a knock there is answered, see nethost.Knocker. Now and then it is
@@ -13,6 +16,10 @@ const (
 	vainEvery   = 8                // then only one of so many attempts knocks
 	blindAfter  = time.Minute      // from when the peer seems to be off
 	blindEvery  = 8 * time.Minute
+
+	// A peer that takes connections and does not finish the handshake is overloaded, and each attempt adds to that.
+	slowAfter    = 5 * time.Second // of a handshake: a refusal comes sooner
+	slowRestMost = 2 * time.Minute
 )
 
 // ways says which transports an attempt uses.
@@ -30,9 +37,10 @@ type outage struct {
 	fails     int
 	since     time.Time // when the first of them began
 	reported  bool
-	inVain    int       // knocks in a row that were answered
-	blinds    int       // blind dials so far
-	nextBlind time.Time // zero: the peer has not seemed to be off yet
+	inVain    int           // knocks in a row that were answered
+	blinds    int           // blind dials so far
+	slowRest  time.Duration // after the last attempt, if the peer was too slow for it
+	nextBlind time.Time     // zero: the peer has not seemed to be off yet
 }
 
 // fail counts an attempt.
@@ -41,6 +49,12 @@ func (o *outage) fail(began time.Time, r result) {
 		o.since = began
 	}
 	o.fails++
+	if r.slow {
+		bound := min(2*max(o.slowRest, slowAfter), slowRestMost)
+		o.slowRest = bound*2/3 + rand.N(bound/3)
+	} else {
+		o.slowRest = 0
+	}
 	switch {
 	case r.answered:
 		o.inVain++

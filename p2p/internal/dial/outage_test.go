@@ -75,3 +75,16 @@ func TestOutageEndsWhenTheMemberDialsUs(t *testing.T) {
 		t.Errorf("attempts: %+v", due)
 	}
 }
+
+func TestG11_OverloadedMemberIsDialledRarelyUnlessItWasLostLast(t *testing.T) {
+	const watched = 20 * time.Minute
+	for met, rare := range map[uint64]bool{0: true, 1: false} {
+		w := newWorld(1)
+		w.slow = true
+		w.members[0].met = met
+		w.run(watched)
+		if steady := int(watched / (silentFor + redialMax)); (w.attempts < steady/3) != rare || w.attempts < steady/10 {
+			t.Errorf("met %d: %d attempts", met, w.attempts)
+		}
+	}
+}

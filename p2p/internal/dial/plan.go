@@ -111,6 +111,7 @@ type result struct {
 	id       peer.ID
 	self     bool // only this agent answered
 	answered bool // a knock got an answer
+	slow     bool // it has failed although the kernel of the peer took the connection, and held it for long
 	err      error
 }
 
@@ -282,6 +283,9 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 				room--
 			case fallback:
 				rest = min(time.Duration(place)*fallbackStep, fallbackMax)
+			}
+			if place >= maxUrgent || m.met == 0 {
+				rest = max(rest, st.slowRest)
 			}
 			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, state: st,
 				quiet: fallback, wasMet: m.met > 0, urgent: place < maxUrgent && !rare, needed: m.needed, rare: rare}, rest)

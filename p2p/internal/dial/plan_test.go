@@ -23,6 +23,7 @@ type world struct {
 	plan      *plan
 	members   []member // in the order of their ranks
 	live      map[peer.ID]bool
+	slow      bool // the dead ones take connections
 	connected map[peer.ID]bool
 	now       time.Time
 	running   []attempt
@@ -54,7 +55,7 @@ func (w *world) run(d time.Duration) {
 				w.connected[a.ID] = true
 				w.plan.end(result{of: a}, w.now)
 			case w.now.Sub(a.state.began) >= silentFor:
-				w.plan.end(result{of: a, err: errors.New("silent")}, w.now)
+				w.plan.end(result{of: a, slow: w.slow, err: errors.New("silent")}, w.now)
 			default:
 				return false
 			}

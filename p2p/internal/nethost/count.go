@@ -61,10 +61,15 @@ func tcpInfo(c network.Conn) (info *unix.TCPInfo) {
 	return info
 }
 
-// Delivered reports whether the other end's kernel has acknowledged all that was sent on a connection. It can tell that only for TCP.
-func Delivered(c network.Conn) bool {
+// Acknowledges reports whether the other end's kernel takes what is sent on a connection: nothing is being sent again, or is stuck in
+// this kernel. A packet that has only just left does not count. It can tell that only for TCP.
+func Acknowledges(c network.Conn) bool {
 	info := tcpInfo(c)
-	return info != nil && info.Unacked == 0 && info.Notsent_bytes == 0
+	if info == nil {
+		return false
+	}
+	stuck := info.Notsent_bytes > 0 && info.Unacked == 0
+	return info.Retransmits == 0 && !stuck
 }
 
 // Waited returns how much of the time that a new connection took is not explained by the round trips of its line: the two hosts were

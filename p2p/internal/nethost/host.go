@@ -152,11 +152,11 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	up, err := upgrader.New([]sec.SecureTransport{countingSecurity{overNoise}, strangers}, muxers, nil, resources, gate)
+	up, err := upgrader.New([]sec.SecureTransport{countingSecurity{inTurn(overNoise)}, strangers}, muxers, nil, resources, gate)
 	if err != nil {
 		return err
 	}
-	overTCP, err := tcp.transport(up, resources, sw.Peerstore())
+	overTCP, err := tcp.transport(notingUpgrader{up, sw.Peerstore()}, resources, sw.Peerstore())
 	if err != nil {
 		return err
 	}
