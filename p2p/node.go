@@ -152,6 +152,7 @@ type Node struct {
 	partition   *partition
 	runs        *runs
 	departures  *departures
+	askerClocks askerClocks
 	meter       *meter
 	addrs       *addrExchange
 	streams     *streams

@@ -46,6 +46,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		joins:  make(chan chan<- bool), rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
 	}
 	n.stages = stages{own: o.FirstSync, sessions: sessions, replica: replica, wakeSyncer: pause.NewSignal(), log: log}
+	n.askerClocks = newAskerClocks()
 	n.rush = &rush{replica: replica, book: book}
 
 	// The connections.

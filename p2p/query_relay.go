@@ -29,7 +29,7 @@ const protoRelay = "/syncagent/relay/1" // as protoSync, by agents that know rel
 // forRelayed are the frames that a member may send through a relay.
 var forRelayed = []byte{
 	codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay,
-	codec.FrameWants, codec.FrameChunkWants, codec.FrameHolds,
+	codec.FrameWants, codec.FrameChunkWants, codec.FrameHolds, codec.FrameAllHeads,
 }
 
 // serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends or both are idle.

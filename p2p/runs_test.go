@@ -106,3 +106,28 @@ func TestCopyAtAnotherSite(t *testing.T) {
 		})
 	}
 }
+
+// Both copies prefer the same members, because that choice follows from the key. So they have a witness without a common bootstrap host.
+func TestCopyAmongFewConnections(t *testing.T) {
+	testslow.Mark(t)
+	virtual(t, func(t *testing.T) {
+		var raised atomic.Bool
+		o := Options{Connections: 2, Alarm: func(code, message string) {
+			if code == alarmcode.IdentityReused && message != "" {
+				raised.Store(true)
+			}
+		}}
+		keys, policy := testMembers(t, 14)
+		var hs []*agent
+		for _, k := range keys[1:] {
+			hs = append(hs, start(t, "host", newFake(k, policy), o))
+			o.Bootstrap = hs[len(hs)-1].node.Addrs()
+		}
+		time.Sleep(time.Minute)
+		for _, contact := range []*agent{hs[0], hs[len(hs)-1]} {
+			o.Bootstrap = contact.node.Addrs()
+			start(t, "twin", newFake(keys[0], policy), o)
+		}
+		eventuallyIn(t, 5*time.Minute, raised.Load, "a host raises the alarm")
+	})
+}

@@ -1,6 +1,12 @@
 package p2p
 
-import "time"
+import (
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"syncagent/crdtstore/record"
+)
 
 var started = time.Now()
 
@@ -33,6 +39,35 @@ func (s *session) skewFrom(own Replica) time.Duration {
 		return 0
 	}
 	return s.clockBase.Add(uptime()).Sub(own.AgentTime())
+}
+
+// askerClocks has the clockBase of the members that have asked for progress lately. The session of a member behind a relay lasts for
+// one stream, and is in no table. It is safe for concurrent use.
+type askerClocks struct {
+	bases *lru.Cache[record.PublicKey, time.Time]
+}
+
+func newAskerClocks() askerClocks {
+	const askers = 1024                                      // at a time: each question notes its clock again
+	bases, _ := lru.New[record.PublicKey, time.Time](askers) // it fails only for a size below 1
+	return askerClocks{bases}
+}
+
+func (c askerClocks) note(s *session) {
+	s.mu.Lock()
+	base := s.clockBase
+	s.mu.Unlock()
+	c.bases.Add(s.key, base)
+}
+
+// AskerSkew returns the agent time of a member minus ours, while Options.Progress answers it. Through a relay, the member's clock seems
+// to be behind by the time that its question took.
+func (n *Node) AskerSkew(member record.PublicKey) (skew time.Duration, known bool) {
+	base, known := n.askerClocks.bases.Peek(member)
+	if !known {
+		return 0, false
+	}
+	return base.Add(uptime()).Sub(n.replica.AgentTime()), true
 }
 
 // RefuserSkew returns the agent time of the last member that refused this host's invitation minus ours, or zero if that is unknown.

@@ -166,3 +166,9 @@ func (have chainEnds) lag(theirs []record.Position) int {
 
 // Connected reports whether this agent has a connection to a member.
 func (n *Node) Connected(k record.PublicKey) bool { return n.sessions.hasMember(k) }
+
+// Sparse reports whether the network is too large for connections to all members. Then a member that is not connected may well run,
+// and a connection may end only because it was idle.
+func (n *Node) Sparse() bool {
+	return n.life.hasBegun() && len(n.replica.Rights().Members())-1 > n.connections
+}

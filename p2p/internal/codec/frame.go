@@ -60,6 +60,7 @@ const (
 	FrameReport   byte = 50
 	FrameEcho     byte = 54
 	FrameHolds    byte = 55
+	FrameAllHeads byte = 58
 
 	FrameNear    byte = 51 // relay streams
 	FrameRelay   byte = 52

@@ -106,6 +106,7 @@ func FuzzCompressed(f *testing.F) {
 			t.Fatalf("%d bytes came out", len(raw))
 		}
 		_, _ = ParseVector(raw)
+		_, _ = ParseAllHeads(raw)
 		_, _ = ParseParcels(raw)
 		_, _ = ParseAnswers(raw)
 	})

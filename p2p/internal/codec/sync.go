@@ -48,6 +48,19 @@ func EncodeDigests(ds []record.Digest) []byte { return encodeList(ds, MaxDigests
 // ParseDigests parses what EncodeDigests returns.
 func ParseDigests(b []byte) ([]record.Digest, error) { return parseList[record.Digest](b, MaxDigests) }
 
+// maxAllHeads is how many heads fit into FrameAllHeads.
+const maxAllHeads = MaxFrame / len(record.Digest{})
+
+// EncodeAllHeads joins the heads, and reports whether all of them fit.
+func EncodeAllHeads(heads []record.Digest) (payload []byte, complete bool) {
+	return encodeList(heads, maxAllHeads), len(heads) <= maxAllHeads
+}
+
+// ParseAllHeads parses what EncodeAllHeads returns.
+func ParseAllHeads(b []byte) ([]record.Digest, error) {
+	return parseList[record.Digest](b, maxAllHeads)
+}
+
 // Done ends the answer to a request for blocks or heads.
 type Done struct {
 	Note    DigestNote
