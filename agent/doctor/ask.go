@@ -56,6 +56,9 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	d.disk(s.GetDiskFree(), true)
 	d.alarms(s)
 	hosts := askHosts(ctx, client)
+	if now, err := client.Agent.Status(ctx, connect.NewRequest(&apiv1.StatusRequest{})); err == nil {
+		s.Peers = now.Msg.GetPeers() // with the members that were dialled for the question
+	}
 	d.peers(s, hosts)
 	d.exchange(hosts)
 	d.clocks(s.GetPeers())

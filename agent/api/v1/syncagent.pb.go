@@ -8540,6 +8540,8 @@ type HostReport struct {
 	LostS map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The prefixes of the first 50 mirrors with probe_fails. One that the receiver may not read is empty.
 	FailingProbes []string `protobuf:"bytes,80,rep,name=failing_probes,json=failingProbes,proto3" json:"failing_probes,omitempty"`
+	// As in StatusResponse. Hosts with the same digest may count different numbers of blocks. Empty: its release does not say.
+	BlockDigest   string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8733,6 +8735,13 @@ func (x *HostReport) GetFailingProbes() []string {
 		return x.FailingProbes
 	}
 	return nil
+}
+
+func (x *HostReport) GetBlockDigest() string {
+	if x != nil {
+		return x.BlockDigest
+	}
+	return ""
 }
 
 // How far a service had come when it stopped.
@@ -12155,7 +12164,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xac\a\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xcf\a\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -12183,7 +12192,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12)\n" +
 	"\x10stopped_services\x18/ \x03(\tR\x0fstoppedServices\x12:\n" +
 	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x12%\n" +
-	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x1a8\n" +
+	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x12!\n" +
+	"\fblock_digest\x18d \x01(\tR\vblockDigest\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +

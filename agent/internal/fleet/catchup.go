@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"iter"
 	"slices"
@@ -21,6 +22,7 @@ import (
 type hearer interface {
 	Hear(member record.PublicKey)
 	Heard() map[record.PublicKey]time.Time
+	CatchUpWith(ctx context.Context, member record.PublicKey) error
 }
 
 var _ hearer = (*p2p.Node)(nil)
@@ -114,13 +116,23 @@ func (q *Querier) hear(ctx context.Context, member record.PublicKey) bool {
 	}
 }
 
-// seemsLevel reports whether a member answers, and shows no sign of blocks that this agent lacks. No more can be known of one that is
-// reached through others, or that runs an early release.
+// seemsLevel reports whether a member answers, and shows no sign of blocks that this agent lacks. Of an earlier release that is
+// reached through others, no more can be known than that it answers.
 func (q *Querier) seemsLevel(ctx context.Context, member record.PublicKey) bool {
 	r, err := q.own.askReport(ctx, member)
 	if err != nil && !errors.Is(err, p2p.ErrNoReport) {
 		return false
 	}
-	peer := q.own.peer(member)
-	return !peer.GetConnected() || peer.GetEqual() && r.GetBlocks() <= q.own.Store.Stats().Blocks
+	own := q.own.Store.Stats()
+	if r.GetBlockDigest() == hex.EncodeToString(own.BlockDigest[:]) {
+		return true
+	}
+	if peer := q.own.peer(member); peer.GetConnected() {
+		return peer.GetEqual() && r.GetBlocks() <= own.Blocks
+	}
+	if r.GetBlockDigest() == "" {
+		return true
+	}
+	line, ok := q.own.Peers.(hearer) // while writes go on, the digests may never be equal
+	return ok && line.CatchUpWith(ctx, member) == nil
 }

@@ -131,7 +131,7 @@ func (q *Querier) AskHostsPatiently(ctx context.Context, usual time.Duration) []
 			ctx, cancel := q.withPatience(ctx, key, usual)
 			defer cancel()
 			answer, err := q.own.Peers.Report(ctx, key)
-			describe(h, answer, err, peer.GetEqual(), own.Report.GetBlocks())
+			describe(h, answer, err, peer.GetEqual(), own.Report)
 			if h.Report == nil && !peer.GetConnected() && !errors.Is(err, p2p.ErrSlowRelayed) {
 				h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, peer.GetError()
 			}
@@ -152,8 +152,8 @@ func (q *Querier) AskHostsPatiently(ctx context.Context, usual time.Duration) []
 	return hosts
 }
 
-// describe takes the answer of one member. Equal reports whether it has the same blocks as this agent, which has this number of them.
-func describe(h *apiv1.Host, answer []byte, err error, equal bool, blocks int64) {
+// describe takes the answer of one member. Equal reports whether its connection has shown the same blocks as this agent, whose report is own.
+func describe(h *apiv1.Host, answer []byte, err error, equal bool, own *apiv1.HostReport) {
 	report := &apiv1.HostReport{}
 	switch {
 	case errors.Is(err, p2p.ErrNoReport):
@@ -172,8 +172,8 @@ func describe(h *apiv1.Host, answer []byte, err error, equal bool, blocks int64)
 	h.Report = narrowed(report, func(string) bool { return true })
 	h.Report.Waiting = report.GetWaiting()
 	h.Report.LostS = report.GetLostS()
-	if !equal {
-		h.Behind = max(0, blocks-report.GetBlocks())
+	if !equal && report.GetBlockDigest() != own.GetBlockDigest() {
+		h.Behind = max(0, own.GetBlocks()-report.GetBlocks())
 	}
 	h.State = stateOfHost(h)
 }

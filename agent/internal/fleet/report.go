@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"encoding/hex"
 	"fmt"
 	"strings"
 
@@ -52,6 +53,7 @@ func (o Responder) report() *apiv1.HostReport {
 		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
 		Ready:   o.Serves() && !kv.Unsynced(o.Store),
 		Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+		BlockDigest: hex.EncodeToString(stats.BlockDigest[:]),
 	}
 	for _, m := range mirrors {
 		if m.GetState() == mirrorGone && m.GetService() != "" {
@@ -126,7 +128,7 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	out := &apiv1.HostReport{
 		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),
 		PolicySerial: r.GetPolicySerial(), PolicyHash: shortText(r.GetPolicyHash()), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
-		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()), AdminsFixed: r.GetAdminsFixed(),
+		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()), AdminsFixed: r.GetAdminsFixed(), BlockDigest: shortText(r.GetBlockDigest()),
 	}
 	for _, id := range r.GetAdmins()[:min(len(r.GetAdmins()), record.MaxAdmins)] {
 		out.Admins = append(out.Admins, shortText(id))

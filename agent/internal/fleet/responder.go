@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/p2p"
 )
 
 // Responder answers the questions of other members. Of paths that the asker may not read, it reveals only whether it holds a version.
@@ -71,7 +72,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		return out // the agent stops
 	}
 	defer snap.Close()
-	behind := sync.OnceValues(func() (time.Duration, bool) { return o.behind(asker) }) // it lists all peers
+	behind := sync.OnceValues(func() (time.Duration, bool) { return o.behind(asker) }) // it may list all peers
 	for i, placed := range list {
 		if record.Reserved(placed.Path) {
 			continue
@@ -133,8 +134,8 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 }
 
 // expiredEarly reports whether a version that shows nothing here is a value that has not expired by the asker's clock. Store and mirrors
-// are done with it, as with a delete, although this host lacks what the asker waits for. If the asker's clock is not known, as through a
-// relay, no expired value is confirmed.
+// are done with it, as with a delete, although this host lacks what the asker waits for. If the asker's clock is not known, no expired
+// value is confirmed.
 func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, behind func() (time.Duration, bool)) bool {
 	const noise = time.Second // of a measured skew
 	item, err := snap.Version(placed.Path, placed.Version)
@@ -145,10 +146,21 @@ func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, b
 	return !known || by > noise && item.Expires.After(o.Now().Add(-by))
 }
 
+// askerClocks is Peers that know the clock of a member that asks, also through a relay; see p2p.Node for the method.
+type askerClocks interface {
+	AskerSkew(member record.PublicKey) (skew time.Duration, known bool)
+}
+
+var _ askerClocks = (*p2p.Node)(nil)
+
 // behind returns how far the clock of a host is behind this one's.
 func (o Responder) behind(host record.PublicKey) (by time.Duration, known bool) {
 	if host == o.Self {
 		return 0, true
+	}
+	if clocks, ok := o.Peers.(askerClocks); ok {
+		skew, known := clocks.AskerSkew(host)
+		return -skew, known
 	}
 	p := o.peer(host)
 	return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond)), p != nil && p.ClockSkewMs != nil

@@ -23,6 +23,7 @@ import (
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/p2p"
 )
 
 const (
@@ -227,13 +228,21 @@ func (q *Querier) askAsCopies(hosts []*hostProgress, rights *acl.Policy) {
 	}
 }
 
-// lastLook asks connected hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
+// lastLook asks reachable hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
 // a large write takes several questions, so a busy host would look like one that does not answer.
 func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 	ctx, cancel := context.WithTimeout(ctx, timeForLastLook(ctx))
 	defer cancel()
+	var mayRun []record.PublicKey // without a connection
+	if Sparse(q.own.Peers) {
+		for _, h := range hosts {
+			if !errors.Is(h.err, p2p.ErrNotConnected) {
+				mayRun = append(mayRun, h.key)
+			}
+		}
+	}
 	var all sync.WaitGroup
-	for _, h := range q.connected(slices.Clone(hosts)) {
+	for _, h := range q.connected(slices.Clone(hosts), mayRun...) {
 		if h.err == nil {
 			continue
 		}
@@ -318,16 +327,29 @@ func (q *Querier) connected(hosts []*hostProgress, anyway ...record.PublicKey) [
 
 // Crowd is a Peers that may not have dialled all members that it could.
 type Crowd interface {
+	Sparse() bool
 	DialRest(context.Context)
 	Undialled(context.Context) []record.PublicKey
 }
 
-// undialled returns the members that a wait for connected hosts covers although this host was not connected to them.
+// undialled returns the members that a wait for connected hosts covers even if this host is not connected to them. In a large network,
+// these include the members that are connected now: an idle connection may end at any moment, and its member must not drop out of the wait.
 func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
-	if crowd, ok := q.own.Peers.(Crowd); ok {
-		return crowd.Undialled(ctx)
+	crowd, ok := q.own.Peers.(Crowd)
+	if !ok {
+		return nil
 	}
-	return nil
+	var running []record.PublicKey
+	if crowd.Sparse() {
+		running = q.own.connectedMembers()
+	}
+	return append(running, crowd.Undialled(ctx)...)
+}
+
+// Sparse reports whether a network is so large that running members need not be connected.
+func Sparse(peers Peers) bool {
+	crowd, ok := peers.(Crowd)
+	return ok && crowd.Sparse()
 }
 
 // stillUndialled returns the members in before that can still be reached through others.
