@@ -83,8 +83,12 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		metric("alarm", "1 while the alarm `code` is active.", 1, "code", code)
 	}
 	metric("peers_known", "Peers that this agent knows of.", float64(len(s.GetPeers())))
+	sparse := fleet.Sparse(c.s.Options.Peers)
 	for _, p := range s.GetPeers() {
-		metric("peer_lag_blocks", "Blocks that a peer has and this agent lacks, as far as it knows.", float64(p.GetLagBlocks()), "peer", p.GetPeerId())
+		if sparse && !p.GetConnected() { // a series for each pair of hosts would be a million in a fleet of 1,000
+			continue
+		}
+		metric("peer_lag_blocks", "Blocks that a peer has and this agent lacks, as far as it knows. Above 65 members, only for connected peers.", float64(p.GetLagBlocks()), "peer", p.GetPeerId())
 		if p.ClockSkewMs != nil {
 			metric("peer_clock_skew_seconds", "How far a peer's clock is ahead of this host's.", p.GetClockSkewMs()/1000, "peer", p.GetPeerId())
 		}
