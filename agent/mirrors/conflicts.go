@@ -119,7 +119,7 @@ func (c *conflicts) noticed(ctx context.Context, prefix string, takes func(strin
 		}
 		var waits, fetch bool
 		if one.Elsewhere {
-			waits, fetch = c.await(one.ID, slices.ContainsFunc(peers(), func(p p2p.PeerStatus) bool { return p.Peer == author }))
+			waits, fetch = c.await(one.ID, author, slices.ContainsFunc(peers(), func(p p2p.PeerStatus) bool { return p.Peer == author }))
 		}
 		if fetch {
 			recall = append(recall, one.ID)
@@ -138,11 +138,14 @@ func (c *conflicts) noticed(ctx context.Context, prefix string, takes func(strin
 }
 
 // await reports whether a conflict still waits for its loser's content, and whether to ask for that now. Only a connected author is
-// sure to have it, and a value that stays missing would raise an alarm.
-func (c *conflicts) await(id conflict.ID, connected bool) (waits, fetch bool) {
+// sure to have it, and a value that stays missing would raise an alarm. In a large network, the author has to be dialled for that.
+func (c *conflicts) await(id conflict.ID, author record.PublicKey, connected bool) (waits, fetch bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a, known := c.awaited[id]
+	if !known && !connected && c.o.Dial != nil {
+		time.AfterFunc(authorWait, c.o.Dial(author))
+	}
 	fetch = connected && !a.recalled
 	if !known || fetch {
 		a = awaitedContent{since: time.Now(), recalled: fetch}

@@ -35,11 +35,11 @@ func TestConflictDoesNotWaitForAnAuthorThatIsAway(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &conflicts{awaited: map[conflict.ID]awaitedContent{}}
 		one := conflict.Conflict{ID: conflict.ID{Path: "/app/large"}, Host: "web2", Elsewhere: true}
-		if waits, fetch := c.await(one.ID, false); !waits || fetch {
+		if waits, fetch := c.await(one.ID, record.PublicKey{}, false); !waits || fetch {
 			t.Errorf("at first: waits %t, fetches %t", waits, fetch)
 		}
 		time.Sleep(authorWait)
-		if waits, _ := c.await(one.ID, false); waits || !strings.Contains(one.Hint(), "web2 has it") {
+		if waits, _ := c.await(one.ID, record.PublicKey{}, false); waits || !strings.Contains(one.Hint(), "web2 has it") {
 			t.Errorf("later: waits %t, with the hint %q", waits, one.Hint())
 		}
 	})

@@ -101,6 +101,15 @@ func (c *contacts) note(connected map[record.PublicKey]time.Time, isMember func(
 	c.looked = now
 }
 
+// noteHeard records that this host has all that a member had at a time, without a connection to it.
+func (c *contacts) noteHeard(member record.PublicKey, at time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.spans[member]) > 0 && at.After(c.heard[member]) {
+		c.heard[member] = at
+	}
+}
+
 // noteLeft records that a member says that it has left. That counts if its connection ends soon, and until it connects again.
 func (c *contacts) noteLeft(member record.PublicKey, now time.Time) {
 	c.mu.Lock()

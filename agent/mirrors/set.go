@@ -51,6 +51,8 @@ type Options struct {
 	Relays  Relays  // for waves; nil: members are connected or off, and none is slow
 	Hearing Hearing // for templates; may be nil
 
+	Dial func(member record.PublicKey) (release func()) // for conflicts, see p2p.Node.Dial; may be nil
+
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }
 
@@ -202,6 +204,7 @@ func (s *Set) Run(ctx context.Context) error {
 		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
 		{dropInterval, s.sharePrefixes}, {dropInterval, func() { s.conflicts.expire(ctx) }},
+		{alarmInterval, func() { s.silence.hearFar(ctx) }},
 	} {
 		all.Go(func() error {
 			for pause.ForBeat(ctx, look.every) {

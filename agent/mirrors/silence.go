@@ -35,6 +35,7 @@ type silence struct {
 	store    staging.Store
 	network  Hearing // nil: this host is in touch with nobody
 	contacts *contacts
+	far      farMembers
 
 	mu       sync.Mutex
 	fetching map[string]time.Time // by the version that has expired: since when only a later one is waited for
@@ -92,7 +93,11 @@ func (s *silence) keep(ctx context.Context, asked []*apiv1.ListedValue) (kept []
 		kept = append(kept, &apiv1.ListedValue{Path: v.GetPath(), RenewedMs: e.written.UnixMilli(), Heard: uint32(len(heard)), Members: uint32(members)})
 	}
 	for member := range awaited {
-		s.network.Hear(member)
+		if _, there := connected[member]; there {
+			s.network.Hear(member)
+		} else {
+			s.far.want(member)
+		}
 	}
 	return kept, nil
 }
