@@ -119,12 +119,12 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 		if !o.replace && !known {
 			return nil
 		}
-		disconnected, replacesRunning := disconnectedKeys(ctx, env), false
+		offline, replacesRunning := offlineKeys(ctx, env), false
 		var gone []string
 		for _, id := range hosts {
 			switch old, taken := now.KeyOf(id.Alias); {
 			case !taken || old == id.Key:
-			case !disconnected(old):
+			case !offline(old):
 				replacesRunning = true
 			case p.now.Member(old):
 				noteUnsent(env, "the old "+id.Alias)

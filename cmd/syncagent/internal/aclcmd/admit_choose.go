@@ -90,8 +90,8 @@ func askCandidates(ctx context.Context, env *cli.Env, names []string, replace bo
 	if err != nil {
 		return c, err
 	}
-	disconnected := disconnectedKeys(ctx, env)
-	c.replaceable = func(key record.PublicKey) bool { return disconnected(key) && !r.reached[key.String()] }
+	offline := offlineKeys(ctx, env)
+	c.replaceable = func(key record.PublicKey) bool { return !r.reached[key.String()] && offline(key) }
 	c.successions, c.names, c.refusal = r.split(names)
 	return c, nil
 }
@@ -120,20 +120,6 @@ func awaitHosts(ctx context.Context, env *cli.Env, names []string, o admitOption
 			return l, ctx.Err()
 		}
 	}
-}
-
-// disconnectedKeys reports of which keys no host runs: neither this agent nor one that is connected to it.
-func disconnectedKeys(ctx context.Context, env *cli.Env) func(record.PublicKey) bool {
-	running := map[string]bool{}
-	s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
-	if err != nil {
-		env.Warn("cannot tell which hosts are connected, so all count as offline: %v", err)
-	}
-	running[s.GetPeerId()] = true
-	for _, p := range s.GetPeers() {
-		running[p.GetPeerId()] = p.GetConnected()
-	}
-	return func(key record.PublicKey) bool { return !running[key.String()] }
 }
 
 // named returns the hosts that wait with this name or key. A reinstalled host may still be listed with its old key,

@@ -63,6 +63,8 @@ func (m member) mayBeAhead(own *apiv1.HostReport) bool {
 		return true
 	case m.peer.GetEqual():
 		return false
+	case own.GetBlockDigest() != "" && m.GetReport().GetBlockDigest() == own.GetBlockDigest(): // it need not be connected
+		return false
 	}
 	neverSynced := m.peer.GetConnected() && m.peer.LastSyncS == nil
 	return neverSynced || m.peer.GetLagBlocks() > 0 || m.GetReport().GetBlocks() > own.GetBlocks()

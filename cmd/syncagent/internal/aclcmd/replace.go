@@ -10,7 +10,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -40,10 +39,8 @@ func askRoster(ctx context.Context, env *cli.Env, l waitingList) (*roster, error
 	if len(r.plain) == 0 {
 		return r, nil
 	}
-	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
-	for _, h := range answer.GetHosts() {
-		r.reached[h.GetPeerId()] = h.GetState() != apiv1.HostState_HOST_STATE_AWAY
-	}
+	var err error
+	r.reached, err = askReached(ctx, env)
 	return r, err
 }
 

@@ -58,7 +58,7 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 		if isInvitation(p.now, key) {
 			until = until.Add(acl.InvitationGrace)
 		}
-		if p.now.Member(key) && disconnectedKeys(ctx, env)(key) {
+		if p.now.Member(key) && offlineKeys(ctx, env)(key) {
 			noteUnsent(env, args[0])
 		}
 		text, err = acl.Retire(text, key, until)
