@@ -116,13 +116,15 @@ func (p *Progress) fit(line string) string {
 	}
 	const more = "..."
 	columns, _, err := term.GetSize(int(f.Fd()))
-	if err != nil || columns <= len(more) {
+	if err != nil || columns == 0 {
 		columns = 80
 	}
-	if letters := []rune(line); len(letters) >= columns { // some terminals wrap at the last column
-		return string(letters[:columns-1-len(more)]) + more
+	room := max(columns-len("^C")-1, len(more)) // an interruption is echoed behind the line
+	letters := []rune(line)
+	if len(letters) <= room {
+		return line
 	}
-	return line
+	return string(letters[:room-len(more)]) + more
 }
 
 // SetText shows a text in place of the count, for work that has no steady rate.

@@ -103,7 +103,7 @@ func TestProgressTextIsOneSafeLine(t *testing.T) {
 	if len(lines) != 3 || lines[1] != "waiting, 2s: for web1" {
 		t.Fatalf("printed %q", shown)
 	}
-	if long := lines[2]; utf8.RuneCountInString(long) != 39 || !strings.HasSuffix(long, "ä...") || strings.Contains(long, "\033") {
+	if long := lines[2]; utf8.RuneCountInString(long) != 37 || !strings.HasSuffix(long, "ä...") || strings.Contains(long, "\033") {
 		t.Errorf("printed %q", long)
 	}
 }
