@@ -98,6 +98,7 @@ func (n *simNode) check() {
 		return
 	}
 	n.stepped = n.disk.commitN
+	n.noteOrders()
 	r := n.rights()
 	if p := s.Policy(); r.simPolicy != nil && (p == nil || p.Hash() != r.hash) {
 		n.sim.failf("%s has another policy in force than %d", n.name, r.serial)
@@ -110,7 +111,7 @@ func (n *simNode) check() {
 			if !ok && (n.sim.model.deletedSince(n.sim.network.PathKey(path), old, n.agent) || n.sim.model.onceReplaced(path, old, n.agent)) {
 				continue // forgotten
 			}
-			if !ok || old.Compare(now.Version) > 0 {
+			if (!ok || old.Compare(now.Version) > 0) && !n.mayEnd(path, old) {
 				n.sim.failf("G4: %s went back at %s from %s to %s\n%s", n.name, path, old, now.Version, n.sim.history(path, n.sim.nodes))
 			}
 		}
@@ -218,7 +219,7 @@ func (n *simNode) checkAtomic(r simRights, shown map[string]schema.Shown) {
 		for i := range w.Slots {
 			path := m.pathOf(&w.Slots[i])
 			v := record.Version{HLC: w.HLC, Write: row.Version.Write, Index: uint16(i)}
-			if path != "" && shown[path].Version.Compare(v) < 0 &&
+			if path != "" && shown[path].Version.Compare(v) < 0 && !n.erased.covers(w.Slots[i].PathKey(), v) &&
 				m.reads(r, n.id, path) && m.allowed(r, m.number(w.Author), path, v) {
 				n.sim.failf("G5: %s shows a part of write %s, but not %s", n.name, v.WriteString(), path)
 			}
@@ -281,6 +282,7 @@ func (n *simNode) checkSent(msg simMsg) {
 		} else if !n.sim.model.reads(r, msg.to, e.Path()) {
 			n.sim.failf("G7: %s sends n%d an entry of %s", n.name, msg.to, e.Path())
 		}
+		n.checkNotErased(e)
 	}
 	for _, p := range msg.parcels {
 		for _, e := range p.Entries {
@@ -292,6 +294,8 @@ func (n *simNode) checkSent(msg simMsg) {
 		case a.Entry == nil:
 		case msg.kind != simChunks:
 			hold(a.Entry)
+		case n.erased.ends(msg.chunkWants[i].PathKey, msg.chunkWants[i].Version):
+			n.sim.failf("G16: %s sends n%d a chunk of an erased value", n.name, msg.to)
 		case !n.sim.model.reads(r, msg.to, n.sim.model.pathAt[msg.chunkWants[i].PathKey]):
 			n.sim.failf("G7: %s sends n%d a chunk of %s", n.name, msg.to, n.sim.model.pathAt[msg.chunkWants[i].PathKey])
 		}

@@ -106,6 +106,24 @@ var crashScenarios = []crashScenario{
 			n.compact()
 		}
 	}},
+	{"erasure", false, func(s *sim, n *simNode) {
+		padded := func(path string, size int) Op { return Op{Path: path, Value: append(s.value(), make([]byte, size)...)} }
+		n.put([]Op{padded("/b/c", 0), padded("/b/d", simLarge)})
+		n.drive()
+		n.put([]Op{padded("/b/c", 100<<10), padded("/h", 100<<10)}) // the value beside it has to move
+		n.put([]Op{padded("/b/c", 0), {Path: "/b/d", Delete: true}})
+		erased := n.erase("/b/c", false) && n.erase("/b/d", false)
+		if n.runEraser(); n.store != nil && !erased {
+			s.failf("nothing was erased")
+		}
+	}},
+	{"order of another host", false, func(s *sim, n *simNode) {
+		if !s.nodes[0].erase("/", true) {
+			s.failf("nothing was erased")
+		}
+		n.pullAll()
+		n.runEraser()
+	}},
 	{"first start", true, func(s *sim, n *simNode) {
 		s.join(n)
 		n.pullAll()

@@ -22,13 +22,16 @@ func (n *simNode) problem(available map[record.Version]bool, patient bool) strin
 	for _, id := range m.order {
 		held[id] = n.heldSlots(id) > 0
 	}
-	want := m.view(n.rights(), n.id, s.clock.Milli(), func(id record.ID) bool { return held[id] },
+	want := m.view(n.rights(), n.erased, n.id, s.clock.Milli(), func(id record.ID) bool { return held[id] },
 		func(v record.Version) bool { return available[v] }, patient)
 	listed := map[string]bool{}
 	for _, item := range n.list("/") {
 		listed[item.Path] = true
 	}
 	for _, path := range m.paths {
+		if want[path].IsZero() && n.mayLinger(path, shown[path].Version) {
+			continue
+		}
 		if want[path] != shown[path].Version {
 			return fmt.Sprintf("G2: %s shows %s at %s, the winner is %s", n.name, shown[path].Version, path, want[path])
 		}
@@ -46,14 +49,17 @@ func (n *simNode) problem(available map[record.Version]bool, patient bool) strin
 			return p
 		}
 	}
-	return n.checkDisk(patient)
+	if p := n.checkDisk(patient); p != "" {
+		return p
+	}
+	return n.erasedOnDisk(func(path string) record.Version { return shown[path].Version })
 }
 
 // missed names an acknowledged winner that nobody can give any more, or an acknowledged write that a host lacks.
 func (s *sim) missed(hosts []*simNode, available map[record.Version]bool) string {
 	m := s.model
 	held := func(record.ID) bool { return true }
-	top := m.view(hosts[0].rights(), 0, s.now, held, func(record.Version) bool { return true }, true)
+	top := m.view(hosts[0].rights(), hosts[0].erased, 0, s.now, held, func(record.Version) bool { return true }, true)
 	for _, id := range m.order {
 		author, ok := m.acked[id]
 		if !ok || !slices.Contains(hosts, s.nodes[author]) {
@@ -146,6 +152,9 @@ func (s *sim) converge(patient bool) {
 					a.handOver(b)
 				}
 			}
+		}
+		for _, n := range hosts {
+			n.runEraser()
 		}
 		problem = s.differs(hosts, patient)
 		if problem == "" {

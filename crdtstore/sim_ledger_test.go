@@ -19,6 +19,8 @@ type told struct {
 	expires int64  // the same; 0: never
 	reached uint   // bits of the hosts that were connected to its host since
 
+	erased bool // an admin has erased it; a host that is cut off may still show it
+
 	// What users saw: when each host last showed the value.
 	shownAt map[int]int64
 	// doubtful is set for the last change of a path if the manual promises nothing: its only copy was damaged, or a revocation went
@@ -92,6 +94,11 @@ func (l ledger) revoke(host int, now int64) {
 		fallsBack := len(changes) > 0 && changes[len(changes)-1].host == host
 		changes = slices.DeleteFunc(changes, func(t *told) bool { return t.host == host })
 		l[path] = changes
+		for _, t := range changes {
+			if t.erased { // no path falls back to it
+				t.value = ""
+			}
+		}
 		if fallsBack && len(changes) > 0 {
 			t := changes[len(changes)-1]
 			t.doubtful = t.doubtful || now-t.shownAt[t.host] > promisedHistory.Milliseconds()

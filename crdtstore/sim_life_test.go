@@ -65,6 +65,7 @@ func (s *sim) live() {
 		l.settle()
 	}
 	l.reconnect()
+	l.checkErased()
 	for _, n := range l.hosts() {
 		n.checkCopies()
 	}
@@ -91,6 +92,9 @@ func (l *life) event() {
 	l.healing = false
 	hosts := l.hosts()
 	n := hosts[l.rand.IntN(len(hosts))]
+	if l.has(faultErase) && l.chance(4) {
+		l.erase(n)
+	}
 	switch x := l.rand.IntN(100); {
 	case x < 4:
 		l.renew(n)
@@ -312,6 +316,7 @@ func (l *life) meet() {
 				l.deliver()
 			}
 		}
+		a.runEraser()
 	}
 }
 

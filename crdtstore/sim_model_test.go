@@ -93,7 +93,7 @@ func (m *simModel) number(k record.PublicKey) int {
 }
 
 // view is the oracle: what a host shows of the writes it holds, when every entry that is available has come to it.
-func (m *simModel) view(r simRights, host int, now int64, held func(record.ID) bool, available func(record.Version) bool, patient bool) map[string]record.Version {
+func (m *simModel) view(r simRights, erased simItems, host int, now int64, held func(record.ID) bool, available func(record.Version) bool, patient bool) map[string]record.Version {
 	shown, ready := map[string]record.Version{}, map[record.ID]bool{}
 	for changed := true; changed; {
 		changed = false
@@ -106,6 +106,7 @@ func (m *simModel) view(r simRights, host int, now int64, held func(record.ID) b
 			for i := range w.Slots {
 				path, v := m.pathOf(&w.Slots[i]), record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
 				wanted := path != "" && m.reads(r, host, path) && m.allowed(r, m.number(w.Author), path, v)
+				wanted = wanted && !erased.covers(w.Slots[i].PathKey(), v)
 				if wanted && !available(v) && shown[path].Compare(v) <= 0 && patient {
 					settled = false
 				}

@@ -59,6 +59,7 @@ type simNode struct {
 	agent     int64                // agent time when it was looked at last
 	durable   int64                // agent time at the last acknowledgement
 	watchers  []*simWatcher
+	erased    simItems // that it has accepted
 }
 
 type simWrite struct {
@@ -126,6 +127,7 @@ func (n *simNode) start() bool {
 	o := n.options(n.disk)
 	o.Rand, o.kv, o.ClockDoubt = &sharedReader{r: rand.NewChaCha8(src)}, &simDisk{n.disk, n}, n.clockDoubt
 	o.OnCommit, o.OnWants = n.announce, func() { n.sim.wake(n.id) }
+	o.InUse = n.inUse
 	o.damage, n.damage = n.damage, nil
 	var s *Store
 	err := died(func() (err error) {
@@ -141,6 +143,7 @@ func (n *simNode) start() bool {
 		return false
 	}
 	n.store, n.stepped = s, -1
+	n.noteOrders()
 	if n.sim.life {
 		s.LimitOrigins(0) // hours pass between its events
 	} else {

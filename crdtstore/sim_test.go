@@ -56,6 +56,7 @@ const (
 	faultCompact // not a fault: hosts replace their chains, and the run takes months
 	faultInvite  // not a fault: the last host comes by an invitation
 	faultBits    // bits flip on disks; only in a life
+	faultErase   // not a fault: the admin erases histories
 	allFaults    = 1<<iota - 1
 )
 

@@ -17,6 +17,10 @@ func (s *sim) act() {
 		}
 		return
 	}
+	if s.has(faultErase) && s.chance(8) {
+		s.eraseSome(n)
+		return
+	}
 	switch x := s.rand.IntN(100); {
 	case x < 40:
 		n.put(s.ops(n))
