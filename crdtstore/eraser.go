@@ -68,6 +68,8 @@ func (s *Store) awaitRound(ctx context.Context, wait time.Duration) (changed boo
 
 // eraseRound looks at all open paths once.
 func (s *Store) eraseRound(ctx context.Context, do compact.Run) error {
+	s.purging.dropping.Store(true)
+	defer s.purging.dropping.Store(false)
 	for paths := range slices.Chunk(s.loop.Open.Keys(), askAtOnce) {
 		if err := erasePaths(do, paths, apply.EraseBy{SyncedAt: s.syncedAt()}); err != nil {
 			return err

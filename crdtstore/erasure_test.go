@@ -17,6 +17,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 )
 
@@ -394,7 +395,11 @@ func TestG16_HostWithTheOrderNeitherSendsNorTakes(t *testing.T) {
 			t.Run(place+"/"+end, func(t *testing.T) {
 				t.Parallel()
 				n, a, b, c := three(t, 1)
-				item := n.floor("/x", a.leak("/x", size, a.AgentTime().Add(time.Hour), Op{Path: "/beside", Value: []byte("stays")}))
+				var expires time.Time
+				if end == "expired" {
+					expires = a.AgentTime().Add(time.Hour)
+				}
+				item := n.floor("/x", a.leak("/x", size, expires, Op{Path: "/beside", Value: []byte("stays")}))
 				item.Kind = erasure.Expired // a's clock is behind, so it has the value
 				c.clock.setOffset(2 * time.Hour)
 				if end == "deleted" {
@@ -432,6 +437,47 @@ func TestG16_HostWithTheOrderNeitherSendsNorTakes(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The stub of a value of 32 bytes looks like an entry.
+func TestStubOfAnExpiredFloorIsSentAsItIs(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	v := a.leak("/x", 32-len(leaked), a.AgentTime().Add(time.Hour))
+	n.clock.advance(2 * time.Hour)
+	items := n.erase(a, "/x", false)
+	mustConfirm(items, a)
+	b.pull(a)
+	mustConfirm(items, b)
+	b.look(func(n *Snapshot) {
+		if shown, visible, err := n.Shown("/x"); shown != v || visible || err != nil {
+			t.Errorf("b shows %s, %v", shown, err)
+		}
+	})
+}
+
+// The acceptance asks for a rewrite, and so does the drop after the mirrors have answered.
+func TestSlowMirrorsCauseNoSecondRewrite(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		n, m := newTestNet(t, 1), &mirrors{}
+		a := n.startWithMirrors("a", newMemKV(), m)
+		a.apply(n.openPolicy())
+		a.leak("/x", 0, time.Time{})
+		a.remove("/x")
+		slow := func() {
+			time.Sleep(2 * time.Second)
+			if _, due := a.loop.RewriteDue(); !due {
+				t.Error("the store was rewritten before the value was dropped")
+			}
+		}
+		m.asked.Store(&slow)
+		items := n.erase(a, "/x", false)
+		time.Sleep(4 * time.Second)
+		if obstacles, _, err := a.Erasing(items, nil); len(obstacles) > 0 || err != nil || a.hasLeak() {
+			t.Errorf("obstacles: %v, %v", obstacles, err)
+		}
+	})
 }
 
 func TestG16_ValueLingersUntilItsFloorComes(t *testing.T) {

@@ -33,6 +33,7 @@ type purging struct {
 	rows     *schema.Rewritable               // Store.kv; nil for rows in memory
 	replaced pause.Signal                     // for awaitDamage
 	failure  atomic.Pointer[erasure.Obstacle] // of the last purge; nil: it succeeded
+	dropping atomic.Bool                      // the eraser is in a round, which may bring more requests
 }
 
 // keepPurged makes a purge whenever one is due, until ctx ends.
@@ -68,7 +69,7 @@ func (s *Store) awaitQuiet(ctx context.Context) {
 	for range purgeAtLatest / purgeQuiet {
 		before, _ := s.loop.RewriteDue()
 		pause.For(ctx, purgeQuiet)
-		if now, _ := s.loop.RewriteDue(); now == before {
+		if now, _ := s.loop.RewriteDue(); now == before && !s.purging.dropping.Load() {
 			return
 		}
 	}

@@ -82,6 +82,14 @@ var bugs = []bug{
 	{"delete-goes-first", lived(300), []edit{{`!gone[other.Version.Write] && other.State != view.Void`, notBug}}},
 	{"compact-in-doubt", lived(300), []edit{{`func (c *Compactor) checkClock() error {`, `SAME if BUG { return nil };`}}},
 
+	// Erasures.
+	{"erased-comes-back", simulated(300), []edit{{`crdtstore/internal/view/resolve.go: if s.Erased`, `SAME && !BUG`}}},
+	{"erased-is-taken", by("crdtstore", "TestG16_HostWithTheOrderNeitherSendsNorTakes"), []edit{{`t.erased.Items.Covers(s.PathKey(), v)`, notBug}}},
+	{"erased-is-sent", simulated(300), []edit{{`!items.Ends(of.PathKey, of.Version)`, orBug}}},
+	{"erased-is-kept", lived(300), []edit{{`l.Open.add(append(paths, t.replaced...))`, skipped}}},
+	{"order-ends-shown", simulated(500), []edit{{`s.Version == e.shown`, notBug}}},
+	{"erase-in-use", by("crdtstore", "TestG16_SparedVersionIsOnlyForItsMirror"), []edit{{`asked && !inUse:`, `asked && (!inUse || BUG):`}}},
+
 	// Backups and rebuilds.
 	{"restore-waits", lived(300), []edit{{`!shown.Waiting[write]`, notBug}}},
 	{"backup-omits-silently", lived(300), []edit{{`func (b *backup) damaged() (omitted []Omission, err error) {`, `SAME if BUG { return nil, nil };`}}},

@@ -47,6 +47,9 @@ var guards = []guard{
 	{"a restore does not guess", `if l.slot.Visible(n.now) && !l.slot.HasTTL() {`, `if false {`, "TestAge_RestoreDoesNotGuessBelowAPlainValue", "would delete"},
 	{"a publisher forgets its files", `(head.Prefix != m.o.Prefix || m.o.publishes())`, `head.Prefix != m.o.Prefix`,
 		"TestPublisherThatReturnsToItsDirectoryDeletesNothing", ""},
+	{"only an admin erases", `items != nil && l.policies.Admins().Has(w.Author)`, `items != nil`, "TestG16_OnlyAnAdminErases", "obstacles"},
+	{"an erasure trusts no tags", `!below || record.Reserved(name)`, `!below && false`, "TestG16_PlanTrustsNoTags", "the writer's prefix"},
+	{"an erased past is unknown", `l.then == nil && !floor.IsZero()`, `l.then == nil && !floor.IsZero() && false`, "TestG16_ErasedPastIsUnknown", ""},
 	// What other users and authors of templates can make a host do.
 	{"links of other users", `controller == (user{}) || controller.owns(w.at)`, `true || controller.owns(w.at)`, "TestLinksOfOtherUsers", "want followed false"},
 	{"what is opened is what was checked", `!os.SameFile(w.at.info, opened)`, `!os.SameFile(w.at.info, opened) && false`,
