@@ -60,8 +60,9 @@
 //
 // The files are named waves_*.go, and the gate is in waves.go.
 //
-//	the host that waits    store finds what must wait, question and ask put the question, and network carries it.
+//	the host that waits    store finds what must wait, roster whom to ask, question and ask put the question, and network carries it.
 //	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
+//	                       In a large network, news lets it wait behind a neighbour, and passes proves to it what others have run
 //	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait
 //	both                   memory outlasts restarts. stops announces a stopped change, and stopping announces that this agent ends
 package mirrors

@@ -3,6 +3,7 @@ package mirrors
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -47,6 +48,7 @@ type Options struct {
 	// These make waves cheaper in a large network. They may be nil.
 	Connected func() []p2p.PeerStatus
 	Near      func(ctx context.Context, members []record.PublicKey) []record.PublicKey
+	Key       ed25519.PrivateKey // of this host; it signs passes
 
 	Relays  Relays  // for waves; nil: members are connected or off, and none is slow
 	Hearing Hearing // for templates; may be nil

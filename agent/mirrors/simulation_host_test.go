@@ -3,6 +3,7 @@ package mirrors
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -50,13 +51,14 @@ func (k hostKind) judges() bool { return !k.idle && !k.blind && !k.push }
 // simHost is the part of an agent that keeps files, with its service if it has one.
 type simHost struct {
 	hostKind
-	w      *world
-	name   string
-	key    record.PublicKey
-	top    string
-	judged map[string]int // by log, how many of its lines were checked
-	stop   func()
-	wiped  bool // its directory was lost, with the foreign file
+	w       *world
+	name    string
+	key     record.PublicKey
+	private ed25519.PrivateKey
+	top     string
+	judged  map[string]int // by log, how many of its lines were checked
+	stop    func()
+	wiped   bool // its directory was lost, with the foreign file
 
 	edit    string // the end of its template
 	preface string // stands before the list in its template
@@ -70,9 +72,11 @@ type simHost struct {
 	stopService func() // leaves the agent running
 	earlier     bool   // it answers as an earlier release does: only the question of put --wait
 	oldService  bool   // its service reports as an earlier release does: without verdicts
+	noFollowers bool   // it neither asks for news and passes, nor gives any
 
-	mu  sync.Mutex
-	set *Set // nil: the host is off
+	mu      sync.Mutex
+	askedBy []*simHost // about a change, in a large network
+	set     *Set       // nil: the host is off
 }
 
 func (h *simHost) out() string { return filepath.Join(h.top, "out") }
@@ -170,6 +174,7 @@ func (h *simHost) start() {
 	}
 	set, err := NewSet(c, Options{
 		Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Network: h.w.network, Peers: h.peers, Ask: h.ask, Follow: h.follow, Poll: simPoll,
+		Key: h.private,
 	})
 	h.w.must(err)
 	h.mu.Lock()
@@ -242,14 +247,14 @@ func (h *simHost) running() *Set {
 func (h *simHost) peers() (peers []p2p.PeerStatus) {
 	for _, other := range h.w.hosts {
 		if other != h {
-			p := p2p.PeerStatus{Peer: other.key, Name: other.name, Member: true, Connected: other.running() != nil}
+			p := p2p.PeerStatus{Peer: other.key, Name: other.name, Member: true, Connected: other.running() != nil && h.w.isNear(h, other)}
 			if p.Connected {
 				p.LastSync = time.Now()
 			}
 			peers = append(peers, p)
 		}
 	}
-	return peers
+	return append(peers, h.w.dead...)
 }
 
 func (h *simHost) ask(_ context.Context, peer record.PublicKey, question []byte) ([]byte, error) {
@@ -258,7 +263,7 @@ func (h *simHost) ask(_ context.Context, peer record.PublicKey, question []byte)
 			if other.earlier {
 				return nil, nil // a report without alarms
 			}
-			return set.Answer(h.key, question), nil
+			return other.answer(set, h, question), nil
 		}
 	}
 	return nil, p2p.ErrNotConnected

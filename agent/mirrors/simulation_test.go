@@ -23,6 +23,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/testslow"
+	"syncagent/p2p"
 )
 
 // The simulation runs unequal hosts in virtual time: real mirrors, templates, journals, commands, gates, services and views of
@@ -43,6 +44,7 @@ var (
 	simSeed  = flag.Uint64("hosts.seed", 1, "first seed of the simulation of hosts")
 	simSeeds = flag.Uint64("hosts.seeds", 1, "number of seeds")
 	simLaw   = flag.Bool("hosts.law", false, "run the scenarios that are written by hand with backends, and again with noise")
+	simLarge = flag.Bool("hosts.large", false, "add so many members that never run that the hosts follow each other")
 	simLog   = flag.Bool("hosts.log", false, "print the logs of the simulated hosts")
 )
 
@@ -78,7 +80,8 @@ type world struct {
 	t     *testing.T
 	log   *slog.Logger
 	dice  *rand.Rand
-	hosts []*simHost // the last one joins later
+	hosts []*simHost       // the last one joins later
+	dead  []p2p.PeerStatus // members that never run; see largeNetwork
 	store *crdtstore.Store
 	thief *crdtstore.Store // another author
 
@@ -179,7 +182,12 @@ func worldOf(t *testing.T, seed uint64, kinds []hostKind) *world {
 	top := t.TempDir()
 	for n, kind := range kinds {
 		name := fmt.Sprint("h", n)
-		w.hosts = append(w.hosts, &simHost{hostKind: kind, w: w, name: name, key: record.KeyOf(simKey(fmt.Sprint(name, seed))), top: filepath.Join(top, name)})
+		private := simKey(fmt.Sprint(name, seed))
+		w.hosts = append(w.hosts, &simHost{hostKind: kind, w: w, name: name, private: private, key: record.KeyOf(private), top: filepath.Join(top, name)})
+	}
+	for n := 0; *simLarge && n < 66; n++ {
+		name := fmt.Sprint("dead", n)
+		w.dead = append(w.dead, p2p.PeerStatus{Peer: record.KeyOf(simKey(name)), Name: name, Member: true})
 	}
 	w.store, w.thief = w.openStore(top, "operator"), w.openStore(top, "thief")
 	w.must(w.thief.SetPolicy(t.Context(), w.setPolicy()))
@@ -235,6 +243,9 @@ func (w *world) setPolicy() []byte {
 	}
 	for _, h := range w.hosts {
 		member(h.name, h.key)
+	}
+	for _, p := range w.dead {
+		member(p.Name, p.Peer)
 	}
 	signed := acl.Sign([]byte(text), record.NetworkID{1}, simKey("operator"))
 	w.must(w.store.SetPolicy(w.t.Context(), signed))

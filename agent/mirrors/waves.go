@@ -65,6 +65,7 @@ type waveGate struct {
 
 	// Only the look that runs uses these.
 	turn       *wave.Turn
+	roster     roster
 	before     []mirror.Planned // the change of the last look
 	arrived    time.Time        // of that change
 	repeats    bool             // that change is onlyRepeats
@@ -72,6 +73,7 @@ type waveGate struct {
 	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
 	reviewed   time.Time        // see reviewHolds
 	outputs    sync.Map         // wave.ID -> what that host's command printed
+	passes     passes           // of that change
 
 	mu     sync.Mutex
 	change string                    // names what waits for other hosts
@@ -79,6 +81,7 @@ type waveGate struct {
 	skips  []mirror.Planned          // see skippedBy
 	parts  partTurns
 	last   decision      // about that change
+	news   news          // about that change, or about the last one if none waits
 	looked chan struct{} // closed when the look that runs has ended; nil: none runs
 	mirror state         // the last one; for a second gate without a verdict
 }
@@ -222,7 +225,7 @@ func (g *waveGate) snapshot() *gateState {
 	aside := g.aside.snapshot()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.queued, last: g.last, aside: aside}
+	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.queued, last: g.last, news: g.news, aside: aside}
 }
 
 // decideAside is decide for the values that a mirror has set aside. The second gate rests while none waits or is held.
@@ -292,6 +295,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	g.last = decision{Turn: mirror.Turn{Take: true}, at: now}
 	if change != "" {
 		g.last.Turn = mirror.Turn{Why: "it has just come"}
+		g.news = news{topic: g.topic(awaited), change: awaited, at: now}
 		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	}
 	return nil
@@ -358,35 +362,22 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
 		g.relayed() // from now on, the network keeps track of them
 	}
-	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
-	var members, connected []wave.ID
-	rights := g.Store.Policy()
-	peers := g.Peers
-	asksNobody := change == "" && g.aside != nil // a second gate also asks about its holds
-	if asksNobody && g.Connected != nil {
-		peers = g.Connected
-	}
-	for _, p := range peers() {
-		id := g.place(p.Peer)
-		hosts[id] = p
-		if p.Member && p.Connected {
-			connected = append(connected, id)
-		}
-		if p.Member && slices.ContainsFunc(awaited, func(a mirror.Planned) bool { return rights.MayReadPath(p.Peer, a.Path) }) {
-			members = append(members, id)
-		}
-	}
+	now := time.Now()
+	g.updateRoster(change, awaited)
+	hosts, connected := g.roster.hosts, g.roster.connected
 	if g.aside == nil {
 		g.reviewHolds(ctx, hosts)
 		now = time.Now()
 	}
 	if change == "" {
-		g.before, g.waitsSince = nil, time.Time{}
+		g.before, g.waitsSince, g.passes = nil, time.Time{}, nil
+		g.expireNews()
 		g.turn.Idle()
 		g.turn.See(now, connected)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
 	}
 	if why := g.cannotAsk(); why != "" {
+		g.setNews(change, news{})
 		return decision{Turn: mirror.Turn{Why: why}, at: now, until: now.Add(time.Second)}
 	}
 	if !slices.Equal(g.before, awaited) {
@@ -394,12 +385,16 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.turn.SetExpiring(g.Tests&testsTemplate != 0 && len(expiringOf(g.Store, awaited)) == len(awaited))
 		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
-	g.turn.Members(members)
+	g.turn.Members(g.roster.readers)
+	g.seeAskers(now)
+	g.setPasses(awaited)
 	g.seeRelayed(now)
 	var passed []mirror.Planned // by the host that has got furthest
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer {
 		answers := map[wave.ID]wave.Answer{}
-		for id, r := range g.askAll(ctx, ids, hosts, awaited) {
+		replies := g.askAll(ctx, ids, hosts, awaited)
+		g.addPasses(replies, hosts, awaited)
+		for id, r := range replies {
 			answers[id] = r.Answer
 			if !g.divisible || len(r.passed) <= len(passed) {
 				continue
@@ -414,9 +409,12 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
+	g.setNews(change, g.newsOf(v, awaited))
 	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	if !v.Take {
-		g.memory.waits(g.dir, change, awaited, v.Obstacle)
+		if v.Step > 0 || !g.turn.Follows() { // else the blocker is still that of the change before, and must not be blamed on this one
+			g.memory.waits(g.dir, change, awaited, v.Obstacle)
+		}
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
@@ -467,6 +465,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	g.before, g.arrived = awaited, time.Now()
 	g.waitsSince = cmp.Or(g.waitsSince, g.arrived)
 	g.outputs.Clear()
+	g.passes = passes{}
 }
 
 // reason says why a change waits: for which host, and in the detail in which step and because of which file.

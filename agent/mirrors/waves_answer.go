@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"slices"
 	"time"
@@ -72,6 +73,10 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		s.silence.contacts.noteLeft(asker, s.o.Store.AgentTime())
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
+	var digest [sha256.Size]byte // of the question as it was sent
+	if q.GetFollower() != nil {
+		digest = digestOfQuestion(q, q.GetFollower().GetHoldMs())
+	}
 	s.waves.fromOtherHost(q.GetChange()[:min(len(q.GetChange()), wavesPaths)])
 	change, err := waitingOf(q.GetChange())
 	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy())) > wavesPaths {
@@ -98,6 +103,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		asked.commands[p.GetPath()] = p.GetCommand()
 	}
 	mirrors := s.alike(q.GetWaves(), pathVersions(change))
+	if len(mirrors) > 0 {
+		s.waves.askers.note(s.waves.place(asker))
+	}
 	a, refuser, err := s.weigh(asked, mirrors)
 	if err == nil {
 		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves())
@@ -111,6 +119,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
 	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
 		m.Output = refuser.output()
+	}
+	if follower := q.GetFollower(); follower != nil {
+		m.Signature, m.News = s.waves.sign(m, digest, follower), newsFor(follower, mirrors, mayRead)
 	}
 	return m, nil
 }

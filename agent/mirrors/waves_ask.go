@@ -22,15 +22,20 @@ import (
 type reply struct {
 	wave.Answer
 	passed []string // the paths that have passed there, and have run for the hold
+
+	// Only for a follower:
+	signatures []*apiv1.WaveSignature // one for each question; nil where it has signed nothing
+	news       *apiv1.WaveNews
 }
 
 // askAll asks hosts about a change. Those that do not answer in time are missing in the result.
 func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) map[wave.ID]reply {
 	answers := map[wave.ID]reply{}
 	var mu sync.Mutex
+	follower := g.follower(change)
 	inParallel(len(ids), func(i int) {
 		host := hosts[ids[i]].Peer
-		answer, err := g.ask(ctx, host, change)
+		answer, err := g.ask(ctx, host, change, follower)
 		switch {
 		case err == nil:
 		case g.stopping.before(host, g.before, g.arrived):
@@ -48,16 +53,23 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 }
 
 // ask asks one host about all of a change that it may read, until an answer decides. Of a divisible change it goes on to learn which
-// older versions have passed.
-func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned) (reply, error) {
+// older versions have passed. Follower is nil in a small network.
+func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned, follower *apiv1.WaveFollower) (reply, error) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 	all, decided := reply{Answer: wave.Answer{Kind: wave.NotParticipating, Partial: len(readable) < len(change)}}, false
-	for _, page := range pagesOf(readable) {
-		next, last, err := g.askPage(ctx, host, page)
+	if all.Partial {
+		follower = nil
+	}
+	for i, page := range pagesOf(readable) {
+		next, last, err := g.askPage(ctx, host, page, follower)
 		if err != nil {
 			return reply{}, err
 		}
+		if follower != nil && i == 0 {
+			all.news, follower = next.news, &apiv1.WaveFollower{HoldMs: follower.GetHoldMs()}
+		}
+		all.signatures = append(all.signatures, next.signatures...)
 		if !decided {
 			all.Answer = withPage(all.Answer, next.Answer)
 			decided = next.Kind != wave.Healthy && next.Kind != wave.NotParticipating
@@ -68,6 +80,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 			break
 		}
 	}
+	all.News = newsFrom(all.news, readable)
 	return all, nil
 }
 
@@ -85,14 +98,11 @@ func withPage(newer, next wave.Answer) wave.Answer {
 }
 
 // askPage asks one question. Last says that the host has no mirror with these waves, so further ones are needless.
-func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned) (answer reply, last bool, err error) {
+func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned, follower *apiv1.WaveFollower) (answer reply, last bool, err error) {
 	ctx, cancel := g.forQuestion(ctx, host)
 	defer cancel()
-	question := g.question(page)
-	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.heldAside().holds) // that host may still have it aside
-	if g.repeats {
-		withoutProof(question)
-	}
+	question := g.pageQuestion(page)
+	question.Follower = follower
 	report, err := g.send(ctx, host, question)
 	if err != nil {
 		return answer, false, err
@@ -101,10 +111,22 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 		answer.Answer, err = g.askEarlier(ctx, host, page, report)
 		return answer, false, err
 	}
-	if output := report.GetWave().GetOutput(); output != "" {
+	m := report.GetWave()
+	if output := m.GetOutput(); output != "" {
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
-	return reply{answerFrom(report.GetWave(), page), report.GetWave().GetPassed()}, report.GetWave().GetNoMirror(), nil
+	answer = reply{Answer: answerFrom(m, page), passed: m.GetPassed(), signatures: []*apiv1.WaveSignature{m.GetSignature()}, news: m.GetNews()}
+	return answer, m.GetNoMirror(), nil
+}
+
+// pageQuestion returns the question of askPage.
+func (g *waveGate) pageQuestion(page []mirror.Planned) *apiv1.WaveQuestion {
+	question := g.question(page)
+	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.heldAside().holds) // that host may still have it aside
+	if g.repeats {
+		withoutProof(question)
+	}
+	return question
 }
 
 // kinds are the codes of answers between hosts.

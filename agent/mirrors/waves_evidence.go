@@ -47,6 +47,7 @@ type gateState struct {
 	rounds int // of its waves in this network
 	queued map[string]record.Version
 	last   decision
+	news   news
 	aside  *gateState // of its second gate
 
 	gateMemory // only in the states for an answer, since the memory may wait for the disk
@@ -141,7 +142,7 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 		a.Queued = true
 	}
 	a.Partial = len(e.proves) < len(e.change)
-	return reply{a, e.passed()}, e.refuser
+	return reply{Answer: a, passed: e.passed()}, e.refuser
 }
 
 // passed returns reply.passed.

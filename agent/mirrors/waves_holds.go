@@ -129,7 +129,7 @@ func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values [
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(values, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 	for page := range slices.Chunk(readable, wavesPaths) {
-		answer, _, err := g.askPage(ctx, host, page)
+		answer, _, err := g.askPage(ctx, host, page, nil)
 		if err != nil {
 			break
 		}

@@ -26,6 +26,7 @@ type Relays interface {
 type waveNetwork struct {
 	Options
 	stopping stopping
+	askers   askers
 
 	mu    sync.Mutex
 	ctx   context.Context //nolint:containedctx // ends all that start has started; nil: the set does not run

@@ -40,6 +40,8 @@ type Answer struct {
 
 	Queued   bool    // Waits: it has the change, and will take it when its turn comes. NotParticipating: it may ask for another turn at any time
 	Obstacle Blocker // Waits: Verdict.Obstacle there
+
+	News *News // for a host that Follows; nil: the other host has another change, or is of an earlier release
 }
 
 // wasDownBefore reports whether the service of the host was down before any part of the change came. Then an earlier refusal was about other
@@ -61,7 +63,7 @@ type Blocker struct {
 
 	Replaces ID // a host that the change may have taken down before; zero: none
 
-	// These are only saved, and not passed on.
+	// These are saved, and passed on only in News.
 	Lost    bool // the change may have taken Host down, too
 	Exposed bool // it may be running the change, so it is lost if it cannot try a later one that only adds to it
 }

@@ -7,6 +7,9 @@
 // The hosts that have a change are the first ones in that order. So a waiting host asks from the front, and stops where the hosts
 // still wait. Only the first step asks all hosts. It counts them, and its answers give that number to the later steps.
 //
+// With more than 65 members, that would still have all hosts dial the first ones. There, a host waits behind a neighbour, and signed
+// passes save most questions: see follow.go.
+//
 // A refusal is remembered until the host that refused succeeds, or another change waits. Waiting hosts pass it on, so it outlives
 // that host. refusal.go says who tries the next change.
 //

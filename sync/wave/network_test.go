@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -22,12 +24,13 @@ const tick = 250 * time.Millisecond
 type effect uint8
 
 const (
-	good     effect = iota
-	refuse          // its check or command fails on every host
-	some            // it fails on three hosts of ten
-	kills           // the host is never heard of again, up to 3 s after it took it
-	takeSite        // and a fifth of all others cannot be reached either, for 20 minutes
-	late            // the commands succeed, and the host fails some time within the hold
+	good      effect = iota
+	refuse           // its check or command fails on every host
+	some             // it fails on three hosts of ten
+	kills            // the host is never heard of again, up to 3 s after it took it
+	takeSite         // and a fifth of all others cannot be reached either, for 20 minutes
+	late             // the commands succeed, and the host fails some time within the hold
+	killsNext        // the first host passes, and all others are never heard of again
 )
 
 type release struct {
@@ -47,6 +50,10 @@ type scenario struct {
 	away             bool          // the first host is off, and comes back after ten minutes
 	passive          bool          // the first host has a mirror that never follows the store
 	size             int           // hosts, of which each is connected to a fifth; 0: 5 to 64, all connected
+	links            int           // with a size: each is connected to so many of its choice instead, and for a while to those that it has asked
+	dead             int           // of ten hosts, so many have been off for long
+	earlier          int           // of ten hosts, so many run a release without news and passes
+	dials            int           // hosts that all but the first one may ask on average without being connected; 0: any number
 	notParticipating int           // of ten hosts, so many have no such mirror
 	partial          bool          // the first three hosts run no commands
 	off              time.Duration // then the first host is switched off for good
@@ -83,6 +90,11 @@ type place struct {
 	turn             *Turn
 	look             time.Duration
 	verdict          Verdict
+
+	dead, earlier bool
+	links         map[ID]time.Duration // until when it is connected to each
+	passes        map[ID]Pass          // of the version that it has looked at
+	roll          []uint64             // the same
 }
 
 type network struct {
@@ -95,6 +107,7 @@ type network struct {
 	early       []string     // takes that break G14
 	everywhere  time.Duration
 	questions   int
+	dialled     int // see scenario.dials
 }
 
 const holdFor = 10 * time.Second
@@ -114,6 +127,8 @@ func newNetwork(s scenario, seed uint64) *network {
 		*h = place{up: true, half: r.IntN(2), kind: Healthy, slow: time.Duration(100+r.IntN(2900)) * time.Millisecond}
 		h.notParticipating, h.partial = s.notParticipating > 0 && r.IntN(10) < s.notParticipating, s.partial && i < 3
 		binary.BigEndian.PutUint64(h.id[:], uint64(i+1))
+		h.dead, h.earlier = s.dead > 0 && i > 0 && r.IntN(10) < s.dead, s.earlier > 0 && r.IntN(10) < s.earlier
+		h.up, h.links = !h.dead, map[ID]time.Duration{}
 		if s.faults {
 			h.restart = tick + time.Duration(r.Int64N(int64(2*time.Hour))) // far more often than in life
 			if r.IntN(50) == 0 {
@@ -126,6 +141,9 @@ func newNetwork(s scenario, seed uint64) *network {
 	}
 	for i := range n.hosts {
 		n.start(&n.hosts[i])
+		for range s.links {
+			n.link(&n.hosts[i], &n.hosts[n.anyUp()], math.MaxInt64)
+		}
 	}
 	if s.cut > 0 {
 		n.cutAt = s.writes[0].at + time.Duration(r.IntN(25000))*time.Millisecond
@@ -150,6 +168,23 @@ func (n *network) start(h *place) {
 		}
 	}
 	h.turn.Members(members)
+	h.passes, h.roll = map[ID]Pass{}, nil
+	if h.earlier {
+		h.turn.members = 0
+	}
+}
+
+// link keeps two hosts connected until a time.
+func (n *network) link(a, b *place, until time.Duration) {
+	a.links[b.id], b.links[a.id] = max(a.links[b.id], until), max(b.links[a.id], until)
+}
+
+// isLinked reports whether two hosts are connected directly, if they reach each other.
+func (n *network) isLinked(a, b *place) bool {
+	if n.links > 0 {
+		return a.links[b.id] > n.now
+	}
+	return n.size == 0 || (a.id[7]+b.id[7])%5 == 0
 }
 
 func (n *network) cutNow() bool { return n.cutAt > 0 && n.now >= n.cutAt && n.now < n.mend }
@@ -292,9 +327,11 @@ func (n *network) step(i int) {
 	}
 	if h.looked != h.has {
 		h.turn.Replaced()
+		clear(h.passes)
 	}
+	n.setPasses(h)
 	h.verdict = h.turn.Look(n.clock(), strconv.Itoa(h.has), n.others(h), func(ids []ID) map[ID]Answer { return n.ask(h, ids) })
-	h.look, h.looked, h.lookedAt = n.now+h.verdict.Again, h.has, n.now
+	h.look, h.looked, h.lookedAt, h.roll = n.now+h.verdict.Again, h.has, n.now, h.turn.Roll()
 	if !h.verdict.Take {
 		return
 	}
@@ -308,7 +345,7 @@ func (n *network) step(i int) {
 // take puts the newest version into the files and starts the commands.
 func (h *place) take(n *network) {
 	h.done, h.kind, h.end, h.fails, h.hosts = h.has, Tries, n.now+h.slow, 0, h.verdict.Hosts
-	if e := n.writes[h.done-1].effect; e == kills || e == takeSite {
+	if e := n.writes[h.done-1].effect; e == kills || e == takeSite || (e == killsNext && len(n.bad) > 0) {
 		h.die = n.now + tick + time.Duration(n.r.IntN(3000))*time.Millisecond
 	}
 }
@@ -337,7 +374,7 @@ func (n *network) lingering(h *place) bool {
 // others returns the hosts that are connected directly.
 func (n *network) others(h *place) (ids []ID) {
 	for i := range n.hosts {
-		if o := &n.hosts[i]; o != h && (n.connected(h, o) || n.lingering(o)) && (n.size == 0 || (h.id[7]+o.id[7])%5 == 0) {
+		if o := &n.hosts[i]; o != h && (n.connected(h, o) || n.lingering(o)) && n.isLinked(h, o) {
 			ids = append(ids, o.id)
 		}
 	}
@@ -369,8 +406,57 @@ func (n *network) ask(h *place, ids []ID) map[ID]Answer {
 		default:
 			answers[id] = Answer{Kind: Waits, Partial: partial}
 		}
+		if a, answered := answers[id]; answered && a.Kind != Away {
+			a.News = n.meet(h, o, a)
+			answers[id] = a
+		}
 	}
+	n.setPasses(h)
 	return answers
+}
+
+// meet does what goes with the answer of the host o in a large network, and returns its news.
+func (n *network) meet(h, o *place, a Answer) *News {
+	if !n.isLinked(h, o) && h != &n.hosts[0] {
+		n.dialled++
+	}
+	n.link(h, o, n.now+2*time.Minute)
+	if !o.turn.Follows() {
+		return nil
+	}
+	o.turn.SeeRelayed(h.id, n.clock(), false)
+	if !h.turn.Follows() {
+		return nil
+	}
+	if a.Kind == Healthy && !a.Partial && a.For >= holdFor {
+		h.passes[o.id] = Pass{Host: o.id, Hosts: a.Hosts, At: n.clock()}
+	}
+	if o.has == h.has && o.looked != o.has && !o.notParticipating && !(n.passive && o == &n.hosts[0]) {
+		return &News{Verdict: &Verdict{}}
+	}
+	age := n.now - o.lookedAt
+	if o.looked != h.has || o.partial != h.partial || age >= time.Minute {
+		return nil
+	}
+	if len(o.passes) > len(h.passes) {
+		for id, p := range o.passes {
+			if p.At.After(h.passes[id].At) && id != h.id {
+				h.passes[id] = p
+			}
+		}
+	}
+	news := &News{Roll: o.roll}
+	if v := o.verdict; !v.Take {
+		v.Again, v.Obstacle.Silent = v.Again-age, v.Obstacle.Silent+age
+		news.Verdict = &v
+	}
+	return news
+}
+
+// setPasses gives the turn of a host its recent passes. It has missed all announcements of refusals.
+func (n *network) setPasses(h *place) {
+	maps.DeleteFunc(h.passes, func(_ ID, p Pass) bool { return n.clock().Sub(p.At) > 30*time.Second })
+	h.turn.SetPasses(slices.Collect(maps.Values(h.passes)), nil)
 }
 
 // judge holds G14: of the hosts that this one is connected with, fewer have the version than the steps allow for those that have been
@@ -385,7 +471,7 @@ func (n *network) judge(i int) {
 	}
 	for j := range n.hosts {
 		o := &n.hosts[j]
-		if j == i || o.ill > 0 || o.notParticipating || o.partial && !h.partial {
+		if j == i || o.dead || o.ill > 0 || o.notParticipating || o.partial && !h.partial {
 			continue
 		}
 		if !n.connected(h, o) {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"syncagent/internal/testslow"
 )
 
 func writes(count int, gap time.Duration, each, last effect) (w []release) {
@@ -51,15 +53,38 @@ var scenarios = []scenario{
 	{name: "300 hosts, good, faults", size: 300, writes: writes(1, 0, good, good), faults: true, within: 7 * time.Minute},
 	{name: "300 hosts, bad", size: 300, writes: writes(1, 0, refuse, refuse), reached: 1, asks: 40, watched: time.Minute},
 	{name: "300 hosts, the host vanishes", size: 300, writes: writes(1, 0, kills, kills), reached: 1, watched: time.Minute},
+	{name: "250 hosts, few links, good", size: 250, links: 6, writes: writes(1, 0, good, good), within: time.Minute, asks: 30, dials: 3},
+	{name: "250 hosts, few links, bad", size: 250, links: 6, writes: writes(1, 0, refuse, refuse), reached: 1, asks: 15, dials: 1, watched: time.Minute},
+	{name: "100 hosts, few links, the second step vanishes", size: 100, links: 3, writes: writes(1, 0, killsNext, killsNext), reached: 10},
+	{name: "70 hosts, few links, the first host vanishes", size: 70, links: 1, writes: writes(1, 0, kills, kills), reached: 2, dials: 3},
+}
+
+// inLargeNetworks returns the scenarios without a size again, for hosts that follow each other.
+func inLargeNetworks() (large []scenario) {
+	for _, s := range scenarios {
+		if s.size > 0 {
+			continue
+		}
+		s.size, s.links = 70, 3
+		few, dead, mixed := s, s, s
+		few.name = "few links, " + s.name
+		dead.name, dead.dead = "most are dead, "+s.name, 7
+		mixed.name, mixed.earlier = "two releases, "+s.name, 3
+		large = append(large, few, dead, mixed)
+	}
+	return large
 }
 
 // TestG14_Networks holds G14 in random networks, and how far a bad version gets.
 func TestG14_Networks(t *testing.T) {
 	t.Parallel()
-	for _, s := range scenarios {
+	for _, s := range slices.Concat(scenarios, inLargeNetworks()) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			var reached, times, questions []int
+			if s.links > 0 {
+				testslow.Mark(t)
+			}
+			var reached, times, questions, dials []int
 			never := 0
 			seeds := uint64(*networks)
 			if s.size > 0 {
@@ -69,6 +94,7 @@ func TestG14_Networks(t *testing.T) {
 				n := newNetwork(s, seed)
 				n.run()
 				reached, questions = append(reached, len(n.bad)), append(questions, n.questions/len(n.hosts))
+				dials = append(dials, n.dialled)
 				if n.everywhere == 0 {
 					never++
 				} else {
@@ -81,6 +107,8 @@ func TestG14_Networks(t *testing.T) {
 					t.Errorf("seed %d, %d hosts: the bad version reached %d", seed, len(n.hosts), len(n.bad))
 				case s.asks > 0 && n.questions/len(n.hosts) > s.asks:
 					t.Errorf("seed %d, %d hosts: each asks %d questions", seed, len(n.hosts), n.questions/len(n.hosts))
+				case s.dials > 0 && n.dialled > s.dials*len(n.hosts):
+					t.Errorf("seed %d, %d hosts: they dial %d times", seed, len(n.hosts), n.dialled)
 				case s.within > 0 && (n.everywhere == 0 || n.everywhere > s.within):
 					t.Errorf("seed %d, %d hosts: everywhere after %s", seed, len(n.hosts), n.everywhere)
 				}
@@ -91,8 +119,8 @@ func TestG14_Networks(t *testing.T) {
 			if len(times) == 0 {
 				times = []int{0}
 			}
-			t.Logf("reached %d / %d, everywhere after %d / %d s, never %d, questions %d / %d", reached[len(reached)/2], reached[len(reached)-1],
-				times[len(times)/2], times[len(times)-1], never, questions[len(questions)/2], questions[len(questions)-1])
+			t.Logf("reached %d / %d, everywhere after %d / %d s, never %d, questions %d / %d, dials %d", reached[len(reached)/2], reached[len(reached)-1],
+				times[len(times)/2], times[len(times)-1], never, questions[len(questions)/2], questions[len(questions)-1], slices.Max(dials))
 		})
 	}
 }

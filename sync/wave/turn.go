@@ -1,6 +1,7 @@
 package wave
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	comeBack   = 20 * time.Second // for a service that fails with the old files too: its fourth retry comes after systemd's start limit
 	firstBatch = 4                // hosts that are asked together at first; later batches grow by half
 )
+
+const justCome = "it has just come"
 
 // Turn finds out when one mirror may take what waits there. It remembers what the others said for as long as that waits. One
 // goroutine at a time may use it.
@@ -39,6 +42,12 @@ type Turn struct {
 	unused time.Time // since when the same host has left its turn unused
 
 	expiring bool // see SetExpiring
+
+	following
+	members   int         // see Members
+	passes    map[ID]Pass // see SetPasses
+	stoppedBy []ID        // the same
+	guided    time.Time   // a guide last answered, about any change
 }
 
 // host is what is known of another host.
@@ -66,6 +75,7 @@ type about struct {
 	lost       bool      // another host has taken its place; it is lost for as long as it is unable to try the change
 	exposed    bool      // see Blocker.Exposed, of the change before
 	passive    bool      // it left its turn unused
+	hadNews    bool      // one of its answers had News
 	refusal    Blocker   // it refused the change, and has not been healthy since
 	blamed     time.Time // when that became known here
 }
@@ -90,6 +100,7 @@ func (t *Turn) Members(ids []ID) {
 	for _, id := range ids {
 		t.host(id).member = true
 	}
+	t.members = len(ids)
 }
 
 // See notes which hosts are connected. Call it every few seconds, also while nothing waits: a host that vanishes just before a change
@@ -147,14 +158,30 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	t.See(now, connected)
 	t.recall(now, t.recalled)
+	if t.recalled.Host != (ID{}) && !t.recalled.blames() { // it may have been away before the restart
+		t.recalled.Exposed = true
+	}
+	own := cmp.Or(t.recalled, t.last.Obstacle)
 	t.replaced, t.repairs, t.recalled = false, false, Blocker{}
 
+	v, follows := t.follow(now, ask, own)
+	if follows {
+		t.unused = now
+	} else {
+		v = t.judge(now, ask)
+	}
+	t.last, t.looked = v, now
+	return v
+}
+
+// judge decides by the answers of the first hosts.
+func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 	v := t.walk(now, ask, false)
 	if v.Take || t.last.Who != (ID{}) && v.Who != t.last.Who { // others may have got further, too
 		v = t.walk(now, ask, true)
 	}
 	if waited := now.Sub(t.since); v.Take && waited < settle {
-		v = Verdict{Again: settle - waited, Why: "it has just come"}
+		v = Verdict{Again: settle - waited, Why: justCome}
 	}
 	if v.Who != t.last.Who || v.Why != t.last.Why {
 		t.unused = now
@@ -163,7 +190,10 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
 		v.Obstacle = t.blockerOf(now, h, v.Step)
 	}
-	t.last, t.looked = v, now
+	if v.Take && v.Step == 1 && t.Follows() && len(t.roll) == 0 {
+		t.roll = t.callRoll(now)
+	}
+	t.noteTurns(now)
 	return v
 }
 
@@ -190,7 +220,7 @@ func (t *Turn) begin(now time.Time, change string) {
 	for _, h := range t.hosts {
 		h.about, h.suspect = about{}, h.suspect && t.change != ""
 	}
-	t.change, t.last, t.refusers = change, Verdict{}, nil
+	t.change, t.last, t.refusers, t.following = change, Verdict{}, nil, following{}
 }
 
 // note takes in what a host says of itself.
@@ -207,6 +237,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		h.first, h.passive = now, false
 	}
 	h.answer, h.at, h.seen, h.notParticipating, h.suspect = a, now, now, a.Kind == NotParticipating, false
+	h.hadNews = h.hadNews || a.News != nil
 	switch {
 	case a.Kind == Refused:
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
@@ -231,6 +262,8 @@ func (h *host) held() time.Duration {
 func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts, urgent: t.expiring}
 	switch {
+	case t.isVouched(h):
+		return state{id: h.id, kind: Healthy, since: t.hold, hosts: t.passes[h.id].Hosts}, true
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)
 	case h.lost && (h.away || h.notParticipating || h.at.IsZero()), h.exposed && (h.notParticipating || h.away && h.at.IsZero()):

@@ -9,17 +9,16 @@ import (
 
 // walk asks hosts in their order, until the verdict stands. With thorough it relies on no old answer that is likely to have changed.
 func (t *Turn) walk(now time.Time, ask func([]ID) map[ID]Answer, thorough bool) Verdict {
-	if t.order == nil {
-		t.order = slices.SortedFunc(maps.Values(t.hosts), inOrder)
+	if window := t.provenWindow(); len(window) > 0 {
+		sum, _ := t.survey(now, ask, window, thorough)
+		if v := sum.decide(t.steps, t.hold); v.Take && t.steps.open(v.Step-1) && sum.settles(t.steps, v) {
+			return v
+		}
 	}
-	order := t.order // an answer may add a host
+	order := t.sorted() // an answer may add a host
 	for end := 0; ; {
 		end = min(len(order), end+max(firstBatch, end/2))
-		window := t.withRefusers(order[:end])
-		for t.collect(now, ask, window, thorough) { // an answer may name a refusal further back
-			window = t.withRefusers(order[:end])
-		}
-		sum, away := t.tally(now, window)
+		sum, away := t.survey(now, ask, order[:end], thorough)
 		v := sum.decide(t.steps, t.hold)
 		partway := end < len(order)
 		if partway && !sum.settles(t.steps, v) {
@@ -34,6 +33,23 @@ func (t *Turn) walk(now time.Time, ask func([]ID) map[ID]Answer, thorough bool) 
 		}
 		return v
 	}
+}
+
+// survey is tally for the first hosts and the refusers, after it has asked those that are due.
+func (t *Turn) survey(now time.Time, ask func([]ID) map[ID]Answer, first []*host, thorough bool) (sum tally, away int) {
+	window := t.withRefusers(first)
+	for t.collect(now, ask, window, thorough) { // an answer may name a refusal further back
+		window = t.withRefusers(first)
+	}
+	return t.tally(now, window)
+}
+
+// sorted returns all hosts in their order.
+func (t *Turn) sorted() []*host {
+	if t.order == nil {
+		t.order = slices.SortedFunc(maps.Values(t.hosts), inOrder)
+	}
+	return t.order
 }
 
 func inOrder(a, b *host) int { return compare(a.id, b.id) }
@@ -84,6 +100,12 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, window []*ho
 	if len(ids) == 0 {
 		return false
 	}
+	t.put(now, ask, ids)
+	return true
+}
+
+// put asks hosts, and takes in their answers.
+func (t *Turn) put(now time.Time, ask func([]ID) map[ID]Answer, ids []ID) map[ID]Answer {
 	answers := ask(ids)
 	for _, id := range ids {
 		if a, ok := answers[id]; ok {
@@ -91,16 +113,23 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, window []*ho
 		}
 	}
 	for _, id := range ids {
-		t.addBlocker(now, answers[id].Obstacle)
+		a := answers[id]
+		if a.Obstacle.Host != id { // else a guide could put itself among the hosts whose success counts
+			t.addBlocker(now, a.Obstacle)
+		}
+		if a.News != nil && len(t.roll) == 0 {
+			t.roll = slices.Sorted(slices.Values(a.News.Roll))
+			t.noteTurns(now)
+		}
 	}
-	return true
+	return answers
 }
 
 // due reports whether to ask a host, which is one of so many in the window.
 func (t *Turn) due(now time.Time, h *host, among int, thorough bool) bool {
 	age := now.Sub(h.asked)
 	switch {
-	case age == 0:
+	case age == 0, t.isVouched(h):
 		return false
 	case h.asked.IsZero(), h.returned, h.id == t.last.Who:
 		return true

@@ -737,7 +737,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -8842,7 +8842,9 @@ type WaveQuestion struct {
 	// Likewise: the agent of the asker is being stopped, and takes no more changes.
 	Stops bool `protobuf:"varint,42,opt,name=stops,proto3" json:"stops,omitempty"`
 	// In place of all the above.
-	Deletes       *DeletesQuestion `protobuf:"bytes,50,opt,name=deletes,proto3" json:"deletes,omitempty"`
+	Deletes *DeletesQuestion `protobuf:"bytes,50,opt,name=deletes,proto3" json:"deletes,omitempty"`
+	// With a change, in a network of more than 65 members.
+	Follower      *WaveFollower `protobuf:"bytes,70,opt,name=follower,proto3" json:"follower,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8961,6 +8963,374 @@ func (x *WaveQuestion) GetDeletes() *DeletesQuestion {
 	return nil
 }
 
+func (x *WaveQuestion) GetFollower() *WaveFollower {
+	if x != nil {
+		return x.Follower
+	}
+	return nil
+}
+
+// WaveFollower asks for what lets a host wait without asking the first hosts.
+type WaveFollower struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The hold of the asking mirror. A host that has run the change for so long signs its answer.
+	HoldMs int64 `protobuf:"varint,1,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
+	// Digest of the whole change and of the settings of the asking mirror. A host with the same ones sends its news. Only in the first
+	// question about a change.
+	Topic []byte `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The number of passes that the asker has. A host that has no more than that sends none.
+	Passes        uint32 `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
+	HasRoll       bool   `protobuf:"varint,4,opt,name=has_roll,json=hasRoll,proto3" json:"has_roll,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveFollower) Reset() {
+	*x = WaveFollower{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveFollower) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveFollower) ProtoMessage() {}
+
+func (x *WaveFollower) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
+func (*WaveFollower) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *WaveFollower) GetHoldMs() int64 {
+	if x != nil {
+		return x.HoldMs
+	}
+	return 0
+}
+
+func (x *WaveFollower) GetTopic() []byte {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *WaveFollower) GetPasses() uint32 {
+	if x != nil {
+		return x.Passes
+	}
+	return 0
+}
+
+func (x *WaveFollower) GetHasRoll() bool {
+	if x != nil {
+		return x.HasRoll
+	}
+	return false
+}
+
+// WaveNews is what a host knows about the topic of a WaveFollower.
+type WaveNews struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent: it waits no more.
+	Verdict *WaveVerdict `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// The hosts that took part when the first one took the change, by the first eight bytes of their places in the order; at most 8,192.
+	Roll []uint64 `protobuf:"fixed64,2,rep,packed,name=roll,proto3" json:"roll,omitempty"`
+	// With at most 1,024 signatures in all.
+	Passes        []*WavePass `protobuf:"bytes,3,rep,name=passes,proto3" json:"passes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveNews) Reset() {
+	*x = WaveNews{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveNews) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveNews) ProtoMessage() {}
+
+func (x *WaveNews) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
+func (*WaveNews) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *WaveNews) GetVerdict() *WaveVerdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *WaveNews) GetRoll() []uint64 {
+	if x != nil {
+		return x.Roll
+	}
+	return nil
+}
+
+func (x *WaveNews) GetPasses() []*WavePass {
+	if x != nil {
+		return x.Passes
+	}
+	return nil
+}
+
+// WaveVerdict says why a host waits.
+type WaveVerdict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Held  bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
+	// Until it looks again. Negative: that look is under way.
+	AgainMs int64 `protobuf:"varint,2,opt,name=again_ms,json=againMs,proto3" json:"again_ms,omitempty"`
+	// The place of the host that it waits for, and what it says of that host.
+	Who []byte `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	Why string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	// From 1. Zero: it has no verdict yet.
+	Step     uint32        `protobuf:"varint,5,opt,name=step,proto3" json:"step,omitempty"`
+	Obstacle *WaveObstacle `protobuf:"bytes,6,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// The change may have taken the host of the obstacle down, and another one is to take its place.
+	Lost bool `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
+	// That host may be running the change.
+	Exposed       bool `protobuf:"varint,8,opt,name=exposed,proto3" json:"exposed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveVerdict) Reset() {
+	*x = WaveVerdict{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveVerdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveVerdict) ProtoMessage() {}
+
+func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
+func (*WaveVerdict) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *WaveVerdict) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *WaveVerdict) GetAgainMs() int64 {
+	if x != nil {
+		return x.AgainMs
+	}
+	return 0
+}
+
+func (x *WaveVerdict) GetWho() []byte {
+	if x != nil {
+		return x.Who
+	}
+	return nil
+}
+
+func (x *WaveVerdict) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *WaveVerdict) GetStep() uint32 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *WaveVerdict) GetObstacle() *WaveObstacle {
+	if x != nil {
+		return x.Obstacle
+	}
+	return nil
+}
+
+func (x *WaveVerdict) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *WaveVerdict) GetExposed() bool {
+	if x != nil {
+		return x.Exposed
+	}
+	return false
+}
+
+// WavePass proves that a host has run a change for the hold.
+type WavePass struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its public key.
+	Host []byte `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	// One for each question about the change, in their order.
+	Signatures    []*WaveSignature `protobuf:"bytes,2,rep,name=signatures,proto3" json:"signatures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WavePass) Reset() {
+	*x = WavePass{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WavePass) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WavePass) ProtoMessage() {}
+
+func (x *WavePass) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
+func (*WavePass) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *WavePass) GetHost() []byte {
+	if x != nil {
+		return x.Host
+	}
+	return nil
+}
+
+func (x *WavePass) GetSignatures() []*WaveSignature {
+	if x != nil {
+		return x.Signatures
+	}
+	return nil
+}
+
+// WaveSignature is the answer WELL to one question, in a form that others can pass on. docs/formats.md says what is signed.
+type WaveSignature struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Agent time of the signer, in Unix milliseconds.
+	AtMs int64 `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// As in WaveAnswer.
+	Hosts         uint32 `protobuf:"varint,2,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Signature     []byte `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveSignature) Reset() {
+	*x = WaveSignature{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveSignature) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveSignature) ProtoMessage() {}
+
+func (x *WaveSignature) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
+func (*WaveSignature) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *WaveSignature) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *WaveSignature) GetHosts() uint32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *WaveSignature) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 // Between members: how far is a host with the deletes that it shows in a range of paths? Only paths that both may read count. Expired
 // values and the paths of rollouts do not.
 type DeletesQuestion struct {
@@ -8974,7 +9344,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8986,7 +9356,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9369,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -9029,7 +9399,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9041,7 +9411,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9054,7 +9424,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -9092,14 +9462,17 @@ type WaveAnswer struct {
 	// To a question with a change: the host has no mirror with these waves, so its answer about other paths would be the same.
 	NoMirror bool `protobuf:"varint,40,opt,name=no_mirror,json=noMirror,proto3" json:"no_mirror,omitempty"`
 	// To a question with a change: the paths whose versions have passed there, and have run for the hold.
-	Passed        []string `protobuf:"bytes,41,rep,name=passed,proto3" json:"passed,omitempty"`
+	Passed []string `protobuf:"bytes,41,rep,name=passed,proto3" json:"passed,omitempty"`
+	// To a question with a follower.
+	Signature     *WaveSignature `protobuf:"bytes,50,opt,name=signature,proto3" json:"signature,omitempty"`
+	News          *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9111,7 +9484,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9124,7 +9497,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -9218,6 +9591,20 @@ func (x *WaveAnswer) GetPassed() []string {
 	return nil
 }
 
+func (x *WaveAnswer) GetSignature() *WaveSignature {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+func (x *WaveAnswer) GetNews() *WaveNews {
+	if x != nil {
+		return x.News
+	}
+	return nil
+}
+
 // WaveObstacle is wave.Blocker.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9235,7 +9622,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9247,7 +9634,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9260,7 +9647,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -9368,7 +9755,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9380,7 +9767,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9393,7 +9780,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -9582,7 +9969,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9594,7 +9981,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9607,7 +9994,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -9706,7 +10093,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9718,7 +10105,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9731,7 +10118,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -9764,7 +10151,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9776,7 +10163,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9789,7 +10176,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -9829,7 +10216,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +10228,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +10241,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -9902,7 +10289,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10301,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10314,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -9960,7 +10347,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9972,7 +10359,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9985,7 +10372,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Conflict) GetPath() string {
@@ -10061,7 +10448,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10073,7 +10460,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10086,7 +10473,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -10142,7 +10529,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10154,7 +10541,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10167,7 +10554,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -10222,7 +10609,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10234,7 +10621,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10247,7 +10634,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -10313,7 +10700,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10325,7 +10712,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10338,7 +10725,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -10437,7 +10824,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10449,7 +10836,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10462,7 +10849,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -10519,7 +10906,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10531,7 +10918,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10544,7 +10931,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -10577,7 +10964,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10976,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10989,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -10644,7 +11031,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10656,7 +11043,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10669,7 +11056,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -10707,7 +11094,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10719,7 +11106,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10732,7 +11119,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -10813,7 +11200,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10825,7 +11212,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10838,7 +11225,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -10904,7 +11291,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10916,7 +11303,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10929,7 +11316,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -11045,7 +11432,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11057,7 +11444,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11070,7 +11457,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 type WaitingResponse struct {
@@ -11083,7 +11470,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11095,7 +11482,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11108,7 +11495,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -11133,7 +11520,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11145,7 +11532,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11158,7 +11545,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -11199,7 +11586,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11211,7 +11598,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11256,7 +11643,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11268,7 +11655,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11735,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11360,7 +11747,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12202,7 +12589,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\xe1\x02\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\x99\x03\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -12215,13 +12602,41 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
 	"\x04left\x18) \x01(\bR\x04left\x12\x14\n" +
 	"\x05stops\x18* \x01(\bR\x05stops\x127\n" +
-	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\";\n" +
+	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\x126\n" +
+	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\"p\n" +
+	"\fWaveFollower\x12\x17\n" +
+	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
+	"\x06passes\x18\x03 \x01(\rR\x06passes\x12\x19\n" +
+	"\bhas_roll\x18\x04 \x01(\bR\ahasRoll\"\x83\x01\n" +
+	"\bWaveNews\x123\n" +
+	"\averdict\x18\x01 \x01(\v2\x19.syncagent.v1.WaveVerdictR\averdict\x12\x12\n" +
+	"\x04roll\x18\x02 \x03(\x06R\x04roll\x12.\n" +
+	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\"\xda\x01\n" +
+	"\vWaveVerdict\x12\x12\n" +
+	"\x04held\x18\x01 \x01(\bR\x04held\x12\x19\n" +
+	"\bagain_ms\x18\x02 \x01(\x03R\aagainMs\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\fR\x03who\x12\x10\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12\x12\n" +
+	"\x04step\x18\x05 \x01(\rR\x04step\x126\n" +
+	"\bobstacle\x18\x06 \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x12\n" +
+	"\x04lost\x18\a \x01(\bR\x04lost\x12\x18\n" +
+	"\aexposed\x18\b \x01(\bR\aexposed\"[\n" +
+	"\bWavePass\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\fR\x04host\x12;\n" +
+	"\n" +
+	"signatures\x18\x02 \x03(\v2\x1b.syncagent.v1.WaveSignatureR\n" +
+	"signatures\"X\n" +
+	"\rWaveSignature\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x14\n" +
+	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\";\n" +
 	"\x0fDeletesQuestion\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\x8a\x04\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xf1\x04\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -12237,7 +12652,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
 	"\agrounds\x18\v \x01(\rR\agrounds\x12\x1b\n" +
 	"\tno_mirror\x18( \x01(\bR\bnoMirror\x12\x16\n" +
-	"\x06passed\x18) \x03(\tR\x06passed\"m\n" +
+	"\x06passed\x18) \x03(\tR\x06passed\x129\n" +
+	"\tsignature\x182 \x01(\v2\x1b.syncagent.v1.WaveSignatureR\tsignature\x12*\n" +
+	"\x04news\x183 \x01(\v2\x16.syncagent.v1.WaveNewsR\x04news\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -12533,7 +12950,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -12654,46 +13071,51 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*HostReport)(nil),                 // 116: syncagent.v1.HostReport
 	(*StoppedMirror)(nil),              // 117: syncagent.v1.StoppedMirror
 	(*WaveQuestion)(nil),               // 118: syncagent.v1.WaveQuestion
-	(*DeletesQuestion)(nil),            // 119: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 120: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 121: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 122: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 123: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 124: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 125: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 126: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 127: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 128: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 129: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 130: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 131: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 132: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 133: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 134: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 135: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 136: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 137: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 138: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 139: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 140: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 141: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 142: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 143: syncagent.v1.WaitingHost
-	nil,                                // 144: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 145: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 146: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 147: syncagent.v1.KnownResponse.Answer
-	nil,                                // 148: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 149: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 150: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 151: google.protobuf.MethodOptions
+	(*WaveFollower)(nil),               // 119: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 120: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 121: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 122: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 123: syncagent.v1.WaveSignature
+	(*DeletesQuestion)(nil),            // 124: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 125: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 126: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 127: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 128: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 129: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 130: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 131: syncagent.v1.MirrorPreparation
+	(*ConflictQuestion)(nil),           // 132: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 133: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 134: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 135: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 136: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 137: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 138: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 139: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 140: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 141: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 142: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 143: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 144: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 145: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 146: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 147: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 148: syncagent.v1.WaitingHost
+	nil,                                // 149: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 150: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 151: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 152: syncagent.v1.KnownResponse.Answer
+	nil,                                // 153: syncagent.v1.HostReport.LostSEntry
+	(*timestamppb.Timestamp)(nil),      // 154: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 155: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 156: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	149, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	149, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	149, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	150, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	154, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	154, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	154, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	155, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	14,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	15,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	16,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -12702,15 +13124,15 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	18,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	105, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	13,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	144, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	145, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	146, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	147, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	150, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	149, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	150, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	151, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	152, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	155, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	28,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	150, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	155, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	110, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	35,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -12728,23 +13150,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	48,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	54,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	149, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	154, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	48,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	149, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	154, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	57,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	55,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	10,  // 45: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	68,  // 46: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	150, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	149, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	155, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	154, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	84,  // 49: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	87,  // 50: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	85,  // 51: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	86,  // 52: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	92,  // 53: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	87,  // 54: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	149, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	154, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	101, // 56: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	100, // 57: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	96,  // 58: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -12756,7 +13178,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	100, // 64: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	13,  // 65: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	13,  // 66: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	149, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	154, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	104, // 68: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	13,  // 69: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	108, // 70: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -12766,154 +13188,161 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	34,  // 74: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	110, // 75: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	13,  // 76: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	150, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	155, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	115, // 78: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 79: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	116, // 80: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 81: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	149, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	154, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	54,  // 83: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	143, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	121, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	120, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	148, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	126, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	125, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	117, // 87: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	148, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	149, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	131, // 90: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	119, // 91: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	11,  // 92: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	122, // 93: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	131, // 94: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	56,  // 95: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	58,  // 96: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	140, // 97: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	138, // 98: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	131, // 99: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	131, // 100: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	126, // 101: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	131, // 102: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	124, // 103: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	125, // 104: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	57,  // 105: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	57,  // 106: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	131, // 107: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	131, // 108: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	130, // 109: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	127, // 110: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	129, // 111: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	129, // 112: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	129, // 113: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	131, // 114: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	139, // 115: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	134, // 116: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	132, // 117: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	131, // 118: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	130, // 119: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	128, // 120: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	132, // 121: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	131, // 122: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	65,  // 123: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	135, // 124: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	131, // 125: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	68,  // 126: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	66,  // 127: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	105, // 128: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	137, // 129: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	136, // 130: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	57,  // 131: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	57,  // 132: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	143, // 133: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	149, // 134: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	13,  // 135: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	149, // 136: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	149, // 137: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	151, // 138: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	12,  // 139: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	14,  // 140: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	36,  // 141: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	38,  // 142: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	41,  // 143: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	15,  // 144: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	17,  // 145: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	43,  // 146: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	22,  // 147: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	26,  // 148: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	31,  // 149: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	32,  // 150: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	34,  // 151: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	109, // 152: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	111, // 153: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	29,  // 154: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	24,  // 155: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	46,  // 156: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	59,  // 157: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	61,  // 158: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	63,  // 159: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	70,  // 160: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	74,  // 161: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	67,  // 162: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	106, // 163: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	76,  // 164: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	78,  // 165: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	80,  // 166: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	65,  // 167: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	123, // 168: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	19,  // 169: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	49,  // 170: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	51,  // 171: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	113, // 172: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	141, // 173: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	72,  // 174: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	82,  // 175: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	88,  // 176: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	90,  // 177: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	93,  // 178: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	102, // 179: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	18,  // 180: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	37,  // 181: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	40,  // 182: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	42,  // 183: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	18,  // 184: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	18,  // 185: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	44,  // 186: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	23,  // 187: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	27,  // 188: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	18,  // 189: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	33,  // 190: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	18,  // 191: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	18,  // 192: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	112, // 193: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	30,  // 194: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	25,  // 195: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	47,  // 196: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	60,  // 197: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	62,  // 198: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	64,  // 199: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	71,  // 200: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	75,  // 201: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	69,  // 202: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	107, // 203: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	77,  // 204: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	79,  // 205: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	81,  // 206: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	66,  // 207: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	133, // 208: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	20,  // 209: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	50,  // 210: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	52,  // 211: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	114, // 212: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	142, // 213: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	73,  // 214: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	83,  // 215: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	89,  // 216: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	91,  // 217: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	94,  // 218: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	103, // 219: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	180, // [180:220] is the sub-list for method output_type
-	140, // [140:180] is the sub-list for method input_type
-	139, // [139:140] is the sub-list for extension type_name
-	138, // [138:139] is the sub-list for extension extendee
-	0,   // [0:138] is the sub-list for field type_name
+	153, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	154, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	136, // 90: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	124, // 91: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	119, // 92: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	121, // 93: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	122, // 94: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	127, // 95: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	123, // 96: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	11,  // 97: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	127, // 98: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	136, // 99: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	123, // 100: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	120, // 101: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	56,  // 102: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	58,  // 103: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	145, // 104: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	143, // 105: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	136, // 106: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	136, // 107: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	131, // 108: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	136, // 109: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	129, // 110: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	130, // 111: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	57,  // 112: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	57,  // 113: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	136, // 114: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	136, // 115: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	135, // 116: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	132, // 117: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	134, // 118: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	134, // 119: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	134, // 120: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	136, // 121: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	144, // 122: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	139, // 123: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	137, // 124: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	136, // 125: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	135, // 126: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	133, // 127: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	137, // 128: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	136, // 129: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	65,  // 130: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	140, // 131: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	136, // 132: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	68,  // 133: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	66,  // 134: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	105, // 135: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	142, // 136: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	141, // 137: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	57,  // 138: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	57,  // 139: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	148, // 140: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	154, // 141: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	13,  // 142: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	154, // 143: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	154, // 144: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	156, // 145: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	12,  // 146: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	14,  // 147: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	36,  // 148: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	38,  // 149: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	41,  // 150: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	15,  // 151: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	17,  // 152: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	43,  // 153: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	22,  // 154: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	26,  // 155: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	31,  // 156: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	32,  // 157: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	34,  // 158: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	109, // 159: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	111, // 160: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	29,  // 161: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	24,  // 162: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	46,  // 163: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	59,  // 164: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	61,  // 165: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	63,  // 166: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	70,  // 167: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	74,  // 168: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	67,  // 169: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	106, // 170: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	76,  // 171: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	78,  // 172: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	80,  // 173: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	65,  // 174: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	128, // 175: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	19,  // 176: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	49,  // 177: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	51,  // 178: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	113, // 179: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	146, // 180: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	72,  // 181: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	82,  // 182: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	88,  // 183: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	90,  // 184: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	93,  // 185: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	102, // 186: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	18,  // 187: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	37,  // 188: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	40,  // 189: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	42,  // 190: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	18,  // 191: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	18,  // 192: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	44,  // 193: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	23,  // 194: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	27,  // 195: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	18,  // 196: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	33,  // 197: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	18,  // 198: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	18,  // 199: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	112, // 200: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	30,  // 201: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	25,  // 202: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	47,  // 203: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	60,  // 204: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	62,  // 205: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	64,  // 206: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	71,  // 207: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	75,  // 208: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	69,  // 209: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	107, // 210: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	77,  // 211: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	79,  // 212: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	81,  // 213: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	66,  // 214: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	138, // 215: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	20,  // 216: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	50,  // 217: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	52,  // 218: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	114, // 219: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	147, // 220: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	73,  // 221: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	83,  // 222: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	89,  // 223: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	91,  // 224: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	94,  // 225: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	103, // 226: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	187, // [187:227] is the sub-list for method output_type
+	147, // [147:187] is the sub-list for method input_type
+	146, // [146:147] is the sub-list for extension type_name
+	145, // [145:146] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -12943,7 +13372,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   137,
+			NumMessages:   142,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -1,0 +1,134 @@
+package mirrors
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
+	"syncagent/p2p"
+)
+
+// The tests here have 70 members, so that hosts follow each other. Only six run, and each is connected to the two beside it.
+
+// largeNetwork says which of the members run.
+type largeNetwork struct {
+	every   int  // so many places in the order lie between two of them
+	earlier bool // the second and the sixth run a release without followers
+}
+
+var largeNetworks = map[string]largeNetwork{"the first ones run": {every: 1}, "few run": {every: 9}, "two releases": {every: 1, earlier: true}}
+
+// run runs a test with hosts that have their first files, and are sorted by their turn.
+func (n largeNetwork) run(t *testing.T, kind hostKind, test func(*world)) {
+	bubble.Test(t, func(t *testing.T) {
+		w := worldOf(t, 0, slices.Repeat([]hostKind{kind}, 70))
+		w.sortByTurn()
+		all := w.hosts
+		w.hosts = nil
+		for i, h := range all {
+			if i%n.every == 0 && len(w.hosts) < 6 {
+				w.hosts = append(w.hosts, h)
+			} else {
+				w.dead = append(w.dead, p2p.PeerStatus{Peer: h.key, Name: h.name, Member: true})
+			}
+		}
+		w.hosts[1].noFollowers, w.hosts[4].noFollowers = n.earlier, n.earlier
+		for _, h := range w.hosts {
+			w.boot(h)
+		}
+		time.Sleep(simSettle)
+		test(w)
+	})
+}
+
+func inLargeNetworks(t *testing.T, kind hostKind, test func(*world)) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, n := range largeNetworks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n.run(t, kind, test)
+		})
+	}
+}
+
+// isNear reports whether two hosts are connected while both run.
+func (w *world) isNear(a, b *simHost) bool {
+	apart := slices.Index(w.hosts, a) - slices.Index(w.hosts, b)
+	return len(w.dead) == 0 || apart == 1 || apart == -1
+}
+
+// answer is Set.Answer as the network of a test carries it.
+func (h *simHost) answer(set *Set, asker *simHost, question []byte) []byte {
+	q := &apiv1.WaveQuestion{}
+	h.w.must(proto.Unmarshal(question, q))
+	if q.GetFollower() == nil {
+		return set.Answer(asker.key, question)
+	}
+	h.mu.Lock()
+	h.askedBy = append(h.askedBy, asker)
+	h.mu.Unlock()
+	if h.noFollowers || asker.noFollowers {
+		q.Follower = nil
+	}
+	question, err := proto.Marshal(q)
+	h.w.must(err)
+	return set.Answer(asker.key, question)
+}
+
+func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) {
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.hosts...)
+		w.largeChangeOf("good")
+		time.Sleep(simSettle)
+		w.wantCurrent(w.hosts...)
+		first := w.hosts[0]
+		first.mu.Lock()
+		defer first.mu.Unlock()
+		for i, h := range w.hosts {
+			if asked := slices.Contains(first.askedBy, h); asked != (i == 1) {
+				w.t.Errorf("host %d has asked the first one: %t", i+1, asked)
+			}
+		}
+	})
+}
+
+func TestG14_RefusalOutlivesItsHostAmongFollowers(t *testing.T) {
+	inLargeNetworks(t, hostKind{rollback: true}, func(w *world) {
+		good := w.state()
+		w.settle(map[string]string{"site": "bad"})
+		for _, h := range w.hosts[1:] {
+			w.wantStatus(h, good, w.hosts[0].name+" stopped it")
+		}
+		for _, h := range w.hosts[:4] { // those that remain have heard of it from a guide
+			h.switchOff()
+		}
+		w.restartAll()
+		time.Sleep(simSettle)
+		w.wantBadOn(1)
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.hosts[4:]...)
+	})
+}
+
+func TestG14_ChangeThatKillsHostsReachesTwoAmongFollowers(t *testing.T) {
+	inLargeNetworks(t, hostKind{probe: true}, func(w *world) {
+		w.write(map[string]string{"site": "bad"})
+		w.killWhenBad(w.hosts[0], (*simHost).switchOff)
+		for n, h := range w.hosts[1:4] {
+			w.write(map[string]string{"extra": string(rune('a' + n))})
+			w.killWhenBad(h, (*simHost).switchOff)
+		}
+		w.wantBadOn(2)
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.hosts[2:]...)
+	})
+}

@@ -1,0 +1,123 @@
+package wave
+
+import (
+	"testing"
+	"time"
+)
+
+// follower is the host 50 of 100. It is connected only to its guide, the host 40. All others wait, unless answers says otherwise.
+type follower struct {
+	turn    *Turn
+	now     time.Time
+	answers map[ID]Answer
+	asked   map[ID]bool
+}
+
+var guideID = ID{40}
+
+func newFollower(steps ...string) *follower {
+	f := &follower{turn: NewTurn(steps, holdFor, ID{50}), now: time.Unix(1e9, 0), answers: map[ID]Answer{}, asked: map[ID]bool{}}
+	var members []ID
+	for i := range byte(100) {
+		if i+1 != 50 {
+			members = append(members, ID{i + 1})
+		}
+	}
+	f.turn.Members(members)
+	return f
+}
+
+// look returns the verdict after the change has settled.
+func (f *follower) look() (v Verdict) {
+	for range 2 {
+		f.now = f.now.Add(settle)
+		v = f.turn.Look(f.now, "change", []ID{guideID}, func(ids []ID) map[ID]Answer {
+			answers := map[ID]Answer{}
+			for _, id := range ids {
+				answers[id], f.asked[id] = f.answers[id], true
+			}
+			return answers
+		})
+	}
+	return v
+}
+
+// pass hands the follower the passes of some hosts.
+func (f *follower) pass(stoppedBy []ID, hosts ...byte) {
+	var passes []Pass
+	for _, h := range hosts {
+		passes = append(passes, Pass{Host: ID{h}, Hosts: 100, At: f.now})
+	}
+	f.turn.SetPasses(passes, stoppedBy)
+}
+
+func rollOf(hosts ...byte) (roll []uint64) {
+	for _, h := range hosts {
+		roll = append(roll, ID{h}.short())
+	}
+	return roll
+}
+
+func TestG14_PassOfAHostFarBackOpensNothing(t *testing.T) {
+	t.Parallel()
+	for name, a := range map[string]Answer{
+		"it makes up a roll": {Kind: Healthy, For: holdFor, Hosts: 2, News: &News{Roll: rollOf(40, 50)}},
+		"it names itself":    {Kind: Waits, Queued: true, Obstacle: Blocker{Host: guideID, Earlier: true}},
+	} {
+		f := newFollower("1", "all")
+		f.answers[guideID] = a
+		f.look()
+		f.pass(nil, 40)
+		if v := f.look(); v.Take {
+			t.Errorf("%s: the follower takes the change", name)
+		}
+	}
+}
+
+func TestG14_AnnouncedRefusalWeighsMoreThanAPass(t *testing.T) {
+	t.Parallel()
+	for _, refuser := range []ID{{1}, {2}} {
+		f := newFollower("1", "all")
+		f.answers[refuser], f.answers[guideID] = Answer{Kind: Refused}, Answer{Kind: Tries}
+		f.pass([]ID{refuser}, 1)
+		if v := f.look(); !v.Held {
+			t.Errorf("host %d has refused the change: %+v", refuser[0], v)
+		}
+	}
+}
+
+func TestG14_GuideMakesNobodyForget(t *testing.T) {
+	t.Parallel()
+	for _, known := range []Blocker{{Host: ID{1}, Refused: true}, {Host: ID{1}}} {
+		f := newFollower("1", "all")
+		f.answers[ID{1}] = Answer{Kind: Away}
+		f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1, Who: ID{2}, Obstacle: Blocker{Host: ID{2}}}}}
+		f.turn.Recall(known)
+		if v := f.look(); v.Obstacle.Host != known.Host || v.Obstacle.Refused != known.Refused {
+			t.Errorf("the follower knew %+v, and says %+v", known, v)
+		}
+	}
+}
+
+func TestFollowerDoesNotWaitForAGuideThatTriesAPart(t *testing.T) {
+	t.Parallel()
+	f := newFollower("1", "all")
+	f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1}}}
+	f.look()
+	f.answers[guideID] = Answer{Kind: Waits}
+	f.look()
+	if !f.asked[ID{1}] {
+		t.Error("the follower has not asked the first host")
+	}
+}
+
+func TestLastStepSearchesForNoHostThatTheRollLacks(t *testing.T) {
+	t.Parallel()
+	f := newFollower("1", "2", "all")
+	f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1}, Roll: rollOf(1, 3, 40, 50)}}
+	f.look()
+	f.pass(nil, 1, 3)
+	if v := f.look(); !v.Take || len(f.asked) != 1 {
+		t.Errorf("takes the change: %t, after it has asked %d hosts", v.Take, len(f.asked))
+	}
+}
