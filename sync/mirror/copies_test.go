@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -50,24 +51,24 @@ func TestG16_MirrorNamesAVersionUntilItsLastCopyIsGone(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			g.t, g.opt.NoWatch, g.opt.Recheck = t, true, time.Hour
 			time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must not lie in the future
-			g.src.write(put("/p/other", "1"))
 			old := g.src.write(put("/p/site", "mark"))
 			g.restart()
-			g.await("other=1 site=mark")
+			g.await("site=mark")
 			g.src.write(put("/p/site", "bad"))
 			g.awaitStopped(1)
 			g.stop()
 			if found := copiesOf(t, g.mirror(), "/p/site"); !uses(found, old) || len(g.filesWith("mark")) == 0 {
 				t.Fatalf("behind a stopped change, a mirror that does not run has %+v", found)
 			}
-			must(t, os.RemoveAll(g.dir))
+			j := openTestJournal(t, g.m.journalPath) // as after a reboot, when a crash has interrupted the refill
+			must(t, errors.Join(os.RemoveAll(g.dir), j.StartRefill(), j.Close()))
 			if found := copiesOf(t, g.mirror(), "/p/site"); !uses(found, old) {
 				t.Errorf("before its refill the mirror needs only %+v", found)
 			}
 			g.restart()
-			g.await("other=1 site=mark")
+			g.await("site=mark")
 			g.src.write(put("/p/site", "repaired"))
-			g.awaitInTurn("other=1 site=repaired")
+			g.awaitInTurn("site=repaired")
 			for range generationGrace/time.Second + 2 {
 				time.Sleep(time.Second)
 				found := copiesOf(t, g.m, "/p/site")

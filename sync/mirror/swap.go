@@ -47,7 +47,7 @@ type generations struct {
 	mayTakeBack func() bool   // a rollback may need the generation before the live one
 
 	unshareDue <-chan time.Time // receives when it is time for unshareOld; nil: nothing is left to it
-	dropDue    <-chan time.Time // receives when the grace of the generation that was retired last is over
+	dropDue    <-chan time.Time // receives when the grace of all old generations is over
 }
 
 // openLive opens the generation that the journal names.

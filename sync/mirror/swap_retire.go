@@ -32,9 +32,9 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.o.Log.Warn("the time of a replaced generation cannot be set", "dir", g.o.Dir, "generation", dir, "error", err)
 	}
-	g.dropDue = time.After(g.grace + time.Second)           // a file system may round the time
 	many, err := g.dir.top.UnshareFew(dir, g.mayTakeBack()) // after a rollback it is live again
 	g.warnShared(err)
+	g.dropLater()
 	if many {
 		g.unshareLater()
 	}
@@ -45,6 +45,9 @@ func (g *generations) retire(dir string) {
 		}
 	}
 }
+
+// dropLater schedules dropRetired. Call it whenever the time of an old generation has changed. A file system may round that time up.
+func (g *generations) dropLater() { g.dropDue = time.After(g.grace + time.Second) }
 
 // dropTime receives when it is time for dropRetired, although no pass is due.
 func (g *generations) dropTime() <-chan time.Time { return g.dropDue }

@@ -38,6 +38,7 @@ func (g *generations) unshareOld(idle func() bool) {
 		return tree.UnshareGenerations(dir, start, now.Generation, len(now.Undo) > 0, idle)
 	}
 	g.warnShared(errors.Join(state.With(func(dir fsys.Dir) error { return in(dir, state.Name("")) }), in(g.dir.root.Dir, "")))
+	g.dropLater()
 	if !idle() {
 		g.unshareLater()
 	}
