@@ -97,6 +97,7 @@ func (n *simNode) check() {
 	if n.disk.commitN == n.stepped {
 		return
 	}
+	started, erasedBefore := n.stepped < 0, n.erased
 	n.stepped = n.disk.commitN
 	n.noteOrders()
 	r := n.rights()
@@ -105,6 +106,11 @@ func (n *simNode) check() {
 	}
 	n.checkHeads()
 	shown := n.shown()
+	for path, row := range shown {
+		if !started && row.Version != n.last[path] && erasedBefore.covers(n.sim.network.PathKey(path), row.Version) {
+			n.sim.failf("G16: %s begins to show the erased version %s at %s", n.name, row.Version, path)
+		}
+	}
 	if n.disk.counters().Judged == n.lastGen {
 		for path, old := range n.last {
 			now, ok := shown[path]
