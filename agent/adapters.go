@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/index"
 	"syncagent/agent/internal/fleet"
+	"syncagent/agent/mirrors"
 	"syncagent/agent/server"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
@@ -35,6 +36,8 @@ var (
 	_ fleet.Absences    = ownNetwork{}
 	_ fleet.Echoer      = ownNetwork{}
 	_ fleet.AddressBook = ownNetwork{}
+
+	_ fleet.ErasingMirrors = (*mirrors.Set)(nil)
 )
 
 func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) }

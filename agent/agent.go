@@ -297,6 +297,9 @@ func (r *running) openNode() error {
 			if report, ok := r.responder().AnswerDeletes(asker, question); ok {
 				return report
 			}
+			if report, ok := r.responder().AnswerErasure(asker, question); ok {
+				return report
+			}
 			return r.mirrors.Answer(asker, question)
 		},
 		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {

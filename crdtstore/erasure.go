@@ -136,6 +136,15 @@ func (n *Snapshot) HasSlot(path string, v record.Version) (bool, error) {
 	return s != nil, err
 }
 
+// HasSlotFrom reports whether this agent knows of a version of a path that is at least as high as v.
+func (n *Snapshot) HasSlotFrom(key record.Tag, v record.Version) (found bool, err error) {
+	err = schema.ScanSlots(n.view, key[:], schema.SlotKey(key, v), false, func([]byte, *view.Slot) (bool, error) {
+		found = true
+		return false, nil
+	})
+	return found, err
+}
+
 // SlotTags returns the different lists of tags that the versions with a path key have. There is more than one only if a writer has put
 // the key below a prefix of its own.
 func (n *Snapshot) SlotTags(key record.Tag) (lists [][]record.Tag, err error) {

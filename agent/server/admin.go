@@ -24,7 +24,7 @@ import (
 	"syncagent/internal/printable"
 )
 
-// service serves all services but KV and Writes. The calls that ask other hosts come from its Querier.
+// service serves all services but KV, Writes and Erasures. The calls that ask other hosts come from its Querier.
 type service struct {
 	Options
 	*fleet.Querier

@@ -47,6 +47,7 @@ func (s *Server) services() map[string]http.Handler {
 		}
 	}))
 	add(apiv1connect.NewWritesHandler(writes{s}, own))
+	add(apiv1connect.NewErasuresHandler(s.kvService(s.values), own))
 	add(apiv1connect.NewAgentHandler(s.service, own))
 	add(apiv1connect.NewMembershipHandler(s.service, own))
 	add(apiv1connect.NewMirrorsHandler(s.service, own))
@@ -85,7 +86,7 @@ func checkStreamFormat(r *http.Request) error {
 	return statusError{error: e, status: http.StatusUnsupportedMediaType}
 }
 
-// kvService serves the service KV. Wait and Rollout ask other hosts; all other calls need only this one.
+// kvService serves the services KV and Erasures. Wait, Rollout and Confirm ask other hosts; all other calls need only this one.
 type kvService struct {
 	*kv.Service
 	*fleet.Querier

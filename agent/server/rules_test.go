@@ -126,6 +126,11 @@ var expected = map[string]struct{ in, sent string }{
 	"/syncagent.v1.Policy/Preview":   {"auditor owner", `{}`},
 	"/syncagent.v1.Policy/Written":   {"auditor owner", `{}`},
 
+	"/syncagent.v1.Erasures/Plan":    {readers, `{"path":"/conf/a"}`},
+	"/syncagent.v1.Erasures/Publish": {"control owner person", `{}`}, // the signature of an admin is judged
+	"/syncagent.v1.Erasures/Orders":  {"control owner person", `{}`},
+	"/syncagent.v1.Erasures/Confirm": {"control owner person", `{}`},
+
 	"/grpc.health.v1.Health/Check":                                   {anyCaller, `{}`},
 	"/grpc.health.v1.Health/Watch":                                   {anyCaller, `{}`},
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      {anyCaller, `{"listServices":"*"}`},

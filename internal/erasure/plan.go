@@ -2,6 +2,9 @@ package erasure
 
 import "syncagent/crdtstore/record"
 
+// MaxAsked is how many items one question to a host may have.
+const MaxAsked = 10_000
+
 // MaxPaths is how many paths one plan may have.
 const MaxPaths = 100_000
 

@@ -737,7 +737,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -831,7 +831,9 @@ type Entry struct {
 	Outdated bool `protobuf:"varint,16,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// Only for requests with the header Syncagent-Files or Syncagent-Renewals: when the value was last renewed. The version is then the
 	// first one that this agent saw with this value and mode. Absent: it knows of no renewal. See also ListRequest.changed_since.
-	Renewed       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	Renewed *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	// True only in history, beside dropped: an admin has erased the version.
+	Erased        bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -983,6 +985,13 @@ func (x *Entry) GetRenewed() *timestamppb.Timestamp {
 		return x.Renewed
 	}
 	return nil
+}
+
+func (x *Entry) GetErased() bool {
+	if x != nil {
+		return x.Erased
+	}
+	return false
 }
 
 type PutRequest struct {
@@ -8540,6 +8549,8 @@ type HostReport struct {
 	LostS map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The prefixes of the first 50 mirrors with probe_fails. One that the receiver may not read is empty.
 	FailingProbes []string `protobuf:"bytes,80,rep,name=failing_probes,json=failingProbes,proto3" json:"failing_probes,omitempty"`
+	// The answer to an ErasureQuestion, in place of all other fields. Absent: the host's release knows no erasures.
+	Erasure *ErasureAnswer `protobuf:"bytes,90,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// As in StatusResponse. Hosts with the same digest may count different numbers of blocks. Empty: its release does not say.
 	BlockDigest   string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -8737,6 +8748,13 @@ func (x *HostReport) GetFailingProbes() []string {
 	return nil
 }
 
+func (x *HostReport) GetErasure() *ErasureAnswer {
+	if x != nil {
+		return x.Erasure
+	}
+	return nil
+}
+
 func (x *HostReport) GetBlockDigest() string {
 	if x != nil {
 		return x.BlockDigest
@@ -8843,6 +8861,8 @@ type WaveQuestion struct {
 	Stops bool `protobuf:"varint,42,opt,name=stops,proto3" json:"stops,omitempty"`
 	// In place of all the above.
 	Deletes *DeletesQuestion `protobuf:"bytes,50,opt,name=deletes,proto3" json:"deletes,omitempty"`
+	// In place of all the above.
+	Erasure *ErasureQuestion `protobuf:"bytes,60,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// With a change, in a network of more than 65 members.
 	Follower      *WaveFollower `protobuf:"bytes,70,opt,name=follower,proto3" json:"follower,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -8959,6 +8979,13 @@ func (x *WaveQuestion) GetStops() bool {
 func (x *WaveQuestion) GetDeletes() *DeletesQuestion {
 	if x != nil {
 		return x.Deletes
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetErasure() *ErasureQuestion {
+	if x != nil {
+		return x.Erasure
 	}
 	return nil
 }
@@ -9331,6 +9358,783 @@ func (x *WaveSignature) GetSignature() []byte {
 	return nil
 }
 
+type ErasurePlanRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Also all paths below it, at most 100,000.
+	Recursive     bool `protobuf:"varint,2,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasurePlanRequest) Reset() {
+	*x = ErasurePlanRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasurePlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasurePlanRequest) ProtoMessage() {}
+
+func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
+func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *ErasurePlanRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ErasurePlanRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+type ErasurePlanResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ascending.
+	Paths []*PlannedErasure `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	// The agent's time, to sign orders with.
+	Hlc           string `protobuf:"bytes,2,opt,name=hlc,proto3" json:"hlc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasurePlanResponse) Reset() {
+	*x = ErasurePlanResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasurePlanResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasurePlanResponse) ProtoMessage() {}
+
+func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
+func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+}
+
+func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *ErasurePlanResponse) GetHlc() string {
+	if x != nil {
+		return x.Hlc
+	}
+	return ""
+}
+
+// PlannedErasure is what an erasure does at one path.
+type PlannedErasure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if no value on this host names it. It then has only versions that the policy does not allow.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// What every host has to confirm, and those of the items that no order of a present admin implies yet.
+	Items    []byte `protobuf:"bytes,2,opt,name=items,proto3" json:"items,omitempty"`
+	NewItems []byte `protobuf:"bytes,3,opt,name=new_items,json=newItems,proto3" json:"new_items,omitempty"`
+	// The newest 1000 of the versions that the new items end, with time and author only, and how many older ones there are.
+	Versions     []*Entry `protobuf:"bytes,4,rep,name=versions,proto3" json:"versions,omitempty"`
+	MoreVersions int64    `protobuf:"varint,5,opt,name=more_versions,json=moreVersions,proto3" json:"more_versions,omitempty"`
+	// How many allowed versions are newer than the current one, and stay: they are not due yet, or their values have not arrived.
+	Newer int64 `protobuf:"varint,6,opt,name=newer,proto3" json:"newer,omitempty"`
+	// The path has a value, which stays.
+	Stays bool `protobuf:"varint,7,opt,name=stays,proto3" json:"stays,omitempty"`
+	// The path is deleted, and a later put would have inherited the mode of an erased version.
+	ForgetsMode bool `protobuf:"varint,8,opt,name=forgets_mode,json=forgetsMode,proto3" json:"forgets_mode,omitempty"`
+	// No version of the path is known. Hosts have to confirm that they hold no value there either.
+	Empty         bool `protobuf:"varint,9,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlannedErasure) Reset() {
+	*x = PlannedErasure{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlannedErasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlannedErasure) ProtoMessage() {}
+
+func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
+func (*PlannedErasure) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+}
+
+func (x *PlannedErasure) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *PlannedErasure) GetItems() []byte {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *PlannedErasure) GetNewItems() []byte {
+	if x != nil {
+		return x.NewItems
+	}
+	return nil
+}
+
+func (x *PlannedErasure) GetVersions() []*Entry {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *PlannedErasure) GetMoreVersions() int64 {
+	if x != nil {
+		return x.MoreVersions
+	}
+	return 0
+}
+
+func (x *PlannedErasure) GetNewer() int64 {
+	if x != nil {
+		return x.Newer
+	}
+	return 0
+}
+
+func (x *PlannedErasure) GetStays() bool {
+	if x != nil {
+		return x.Stays
+	}
+	return false
+}
+
+func (x *PlannedErasure) GetForgetsMode() bool {
+	if x != nil {
+		return x.ForgetsMode
+	}
+	return false
+}
+
+func (x *PlannedErasure) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+type PublishOrderRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A write with the signature of an admin key.
+	Write         []byte `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishOrderRequest) Reset() {
+	*x = PublishOrderRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishOrderRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishOrderRequest) ProtoMessage() {}
+
+func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
+func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *PublishOrderRequest) GetWrite() []byte {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
+type PublishOrderResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishOrderResponse) Reset() {
+	*x = PublishOrderResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishOrderResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishOrderResponse) ProtoMessage() {}
+
+func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
+func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+}
+
+type OrdersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrdersRequest) Reset() {
+	*x = OrdersRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrdersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrdersRequest) ProtoMessage() {}
+
+func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
+func (*OrdersRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+}
+
+// OrdersResponse is one order.
+type OrdersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Peer ID of the admin key that has signed it, and when.
+	Author    string `protobuf:"bytes,1,opt,name=author,proto3" json:"author,omitempty"`
+	SignedHlc string `protobuf:"bytes,2,opt,name=signed_hlc,json=signedHlc,proto3" json:"signed_hlc,omitempty"`
+	Items     []byte `protobuf:"bytes,3,opt,name=items,proto3" json:"items,omitempty"`
+	// Those of the items that name a current version, while this host knows neither that version nor a later one.
+	UnfoundedItems []byte `protobuf:"bytes,4,opt,name=unfounded_items,json=unfoundedItems,proto3" json:"unfounded_items,omitempty"`
+	// The agent's time, to sign orders with.
+	Hlc           string `protobuf:"bytes,5,opt,name=hlc,proto3" json:"hlc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrdersResponse) Reset() {
+	*x = OrdersResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrdersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrdersResponse) ProtoMessage() {}
+
+func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
+func (*OrdersResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *OrdersResponse) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *OrdersResponse) GetSignedHlc() string {
+	if x != nil {
+		return x.SignedHlc
+	}
+	return ""
+}
+
+func (x *OrdersResponse) GetItems() []byte {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *OrdersResponse) GetUnfoundedItems() []byte {
+	if x != nil {
+		return x.UnfoundedItems
+	}
+	return nil
+}
+
+func (x *OrdersResponse) GetHlc() string {
+	if x != nil {
+		return x.Hlc
+	}
+	return ""
+}
+
+type ConfirmErasureRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Question *ErasureQuestion       `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	// Peer IDs of hosts that have confirmed this question already. They are not asked.
+	Skip          []string `protobuf:"bytes,2,rep,name=skip,proto3" json:"skip,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmErasureRequest) Reset() {
+	*x = ConfirmErasureRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmErasureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmErasureRequest) ProtoMessage() {}
+
+func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
+	if x != nil {
+		return x.Question
+	}
+	return nil
+}
+
+func (x *ConfirmErasureRequest) GetSkip() []string {
+	if x != nil {
+		return x.Skip
+	}
+	return nil
+}
+
+type ConfirmErasureResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This agent first, then all other members, by name.
+	Hosts []*ErasureHost `protobuf:"bytes,1,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	// Peer IDs of the hosts that show a version which an item names singly.
+	ShowsSingle []string `protobuf:"bytes,2,rep,name=shows_single,json=showsSingle,proto3" json:"shows_single,omitempty"`
+	// Peer IDs of the hosts that have a newer policy than this agent. Do not skip them next time.
+	NewerPolicy   []string `protobuf:"bytes,3,rep,name=newer_policy,json=newerPolicy,proto3" json:"newer_policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmErasureResponse) Reset() {
+	*x = ConfirmErasureResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmErasureResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmErasureResponse) ProtoMessage() {}
+
+func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
+func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *ConfirmErasureResponse) GetShowsSingle() []string {
+	if x != nil {
+		return x.ShowsSingle
+	}
+	return nil
+}
+
+func (x *ConfirmErasureResponse) GetNewerPolicy() []string {
+	if x != nil {
+		return x.NewerPolicy
+	}
+	return nil
+}
+
+type ErasureHost struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	PeerId string                 `protobuf:"bytes,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	// There are no reasons.
+	Confirmed     bool             `protobuf:"varint,3,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Reasons       []*ErasureReason `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasureHost) Reset() {
+	*x = ErasureHost{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasureHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasureHost) ProtoMessage() {}
+
+func (x *ErasureHost) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
+func (*ErasureHost) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+}
+
+func (x *ErasureHost) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ErasureHost) GetPeerId() string {
+	if x != nil {
+		return x.PeerId
+	}
+	return ""
+}
+
+func (x *ErasureHost) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
+func (x *ErasureHost) GetReasons() []*ErasureReason {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
+// ErasureReason is why a host does not confirm.
+type ErasureReason struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// off, earlier-release, behind, working, no-room, failed, mirror or set-aside.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// For people. It is empty if the caller may not read the paths that it is about.
+	Detail        string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasureReason) Reset() {
+	*x = ErasureReason{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasureReason) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasureReason) ProtoMessage() {}
+
+func (x *ErasureReason) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
+func (*ErasureReason) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *ErasureReason) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *ErasureReason) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+// Also between members: does a host still have what these items end?
+type ErasureQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 10,000.
+	Items []byte `protobuf:"bytes,1,opt,name=items,proto3" json:"items,omitempty"`
+	// Keys of the paths, among those of the items, at which the host must hold no value.
+	Empty         [][]byte `protobuf:"bytes,2,rep,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasureQuestion) Reset() {
+	*x = ErasureQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasureQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasureQuestion) ProtoMessage() {}
+
+func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
+func (*ErasureQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *ErasureQuestion) GetItems() []byte {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *ErasureQuestion) GetEmpty() [][]byte {
+	if x != nil {
+		return x.Empty
+	}
+	return nil
+}
+
+// Only between members.
+type ErasureAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// None: the host confirms.
+	Obstacles     []*ErasureAnswer_Obstacle `protobuf:"bytes,1,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	PolicySerial  uint64                    `protobuf:"varint,2,opt,name=policy_serial,json=policySerial,proto3" json:"policy_serial,omitempty"`
+	ShowsSingle   bool                      `protobuf:"varint,3,opt,name=shows_single,json=showsSingle,proto3" json:"shows_single,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasureAnswer) Reset() {
+	*x = ErasureAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasureAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasureAnswer) ProtoMessage() {}
+
+func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
+func (*ErasureAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+func (x *ErasureAnswer) GetPolicySerial() uint64 {
+	if x != nil {
+		return x.PolicySerial
+	}
+	return 0
+}
+
+func (x *ErasureAnswer) GetShowsSingle() bool {
+	if x != nil {
+		return x.ShowsSingle
+	}
+	return false
+}
+
 // Between members: how far is a host with the deletes that it shows in a range of paths? Only paths that both may read count. Expired
 // values and the paths of rollouts do not.
 type DeletesQuestion struct {
@@ -9344,7 +10148,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +10160,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +10173,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -9399,7 +10203,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9411,7 +10215,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9424,7 +10228,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -9472,7 +10276,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9484,7 +10288,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9497,7 +10301,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -9622,7 +10426,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9634,7 +10438,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9647,7 +10451,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -9755,7 +10559,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9767,7 +10571,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9780,7 +10584,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -9969,7 +10773,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9981,7 +10785,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9994,7 +10798,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -10093,7 +10897,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10105,7 +10909,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10118,7 +10922,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -10151,7 +10955,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10163,7 +10967,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10176,7 +10980,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -10216,7 +11020,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10228,7 +11032,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10241,7 +11045,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -10289,7 +11093,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10301,7 +11105,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10314,7 +11118,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -10347,7 +11151,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10359,7 +11163,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10372,7 +11176,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Conflict) GetPath() string {
@@ -10448,7 +11252,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10460,7 +11264,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10473,7 +11277,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -10529,7 +11333,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10541,7 +11345,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10554,7 +11358,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -10609,7 +11413,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10621,7 +11425,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10634,7 +11438,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -10700,7 +11504,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10712,7 +11516,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10725,7 +11529,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -10824,7 +11628,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10836,7 +11640,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10849,7 +11653,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -10906,7 +11710,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10918,7 +11722,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10931,7 +11735,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -10964,7 +11768,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11780,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11793,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -11031,7 +11835,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11043,7 +11847,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11056,7 +11860,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -11094,7 +11898,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11106,7 +11910,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11119,7 +11923,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -11200,7 +12004,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +12016,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +12029,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -11291,7 +12095,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11303,7 +12107,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11316,7 +12120,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -11432,7 +12236,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11444,7 +12248,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11457,7 +12261,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 type WaitingResponse struct {
@@ -11470,7 +12274,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11482,7 +12286,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11495,7 +12299,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -11520,7 +12324,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11532,7 +12336,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11545,7 +12349,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -11586,7 +12390,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11598,7 +12402,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11643,7 +12447,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11655,7 +12459,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11735,7 +12539,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11747,7 +12551,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11854,6 +12658,67 @@ func (x *KnownResponse_Answer) GetRenewedAs() string {
 	return ""
 }
 
+type ErasureAnswer_Obstacle struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Code   string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Detail string                 `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	// The prefix that a caller must have the right to read to get the detail. Empty: none.
+	DetailOf      string `protobuf:"bytes,3,opt,name=detail_of,json=detailOf,proto3" json:"detail_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErasureAnswer_Obstacle) Reset() {
+	*x = ErasureAnswer_Obstacle{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErasureAnswer_Obstacle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErasureAnswer_Obstacle) ProtoMessage() {}
+
+func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
+func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124, 0}
+}
+
+func (x *ErasureAnswer_Obstacle) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *ErasureAnswer_Obstacle) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *ErasureAnswer_Obstacle) GetDetailOf() string {
+	if x != nil {
+		return x.DetailOf
+	}
+	return ""
+}
+
 var file_agent_api_v1_syncagent_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -11888,7 +12753,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\xf1\x03\n" +
+	"\bREAD_ALL\x10\x04\"\x89\x04\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -11907,7 +12772,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arepeats\x18\x0e \x01(\bR\arepeats\x12\x18\n" +
 	"\aawaited\x18\x0f \x01(\bR\aawaited\x12\x1a\n" +
 	"\boutdated\x18\x10 \x01(\bR\boutdated\x124\n" +
-	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewedB\a\n" +
+	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x16\n" +
+	"\x06erased\x18\x1e \x01(\bR\x06erasedB\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_value\"\xd4\x02\n" +
 	"\n" +
@@ -12551,7 +13417,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xcf\a\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\x86\b\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -12579,7 +13445,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12)\n" +
 	"\x10stopped_services\x18/ \x03(\tR\x0fstoppedServices\x12:\n" +
 	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x12%\n" +
-	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x12!\n" +
+	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x125\n" +
+	"\aerasure\x18Z \x01(\v2\x1b.syncagent.v1.ErasureAnswerR\aerasure\x12!\n" +
 	"\fblock_digest\x18d \x01(\tR\vblockDigest\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
@@ -12589,7 +13456,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\x99\x03\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xd2\x03\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -12602,7 +13469,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
 	"\x04left\x18) \x01(\bR\x04left\x12\x14\n" +
 	"\x05stops\x18* \x01(\bR\x05stops\x127\n" +
-	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\x126\n" +
+	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\x127\n" +
+	"\aerasure\x18< \x01(\v2\x1d.syncagent.v1.ErasureQuestionR\aerasure\x126\n" +
 	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\"p\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
@@ -12630,7 +13498,60 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rWaveSignature\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x14\n" +
 	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\";\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"F\n" +
+	"\x12ErasurePlanRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1c\n" +
+	"\trecursive\x18\x02 \x01(\bR\trecursive\"[\n" +
+	"\x13ErasurePlanResponse\x122\n" +
+	"\x05paths\x18\x01 \x03(\v2\x1c.syncagent.v1.PlannedErasureR\x05paths\x12\x10\n" +
+	"\x03hlc\x18\x02 \x01(\tR\x03hlc\"\x92\x02\n" +
+	"\x0ePlannedErasure\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05items\x18\x02 \x01(\fR\x05items\x12\x1b\n" +
+	"\tnew_items\x18\x03 \x01(\fR\bnewItems\x12/\n" +
+	"\bversions\x18\x04 \x03(\v2\x13.syncagent.v1.EntryR\bversions\x12#\n" +
+	"\rmore_versions\x18\x05 \x01(\x03R\fmoreVersions\x12\x14\n" +
+	"\x05newer\x18\x06 \x01(\x03R\x05newer\x12\x14\n" +
+	"\x05stays\x18\a \x01(\bR\x05stays\x12!\n" +
+	"\fforgets_mode\x18\b \x01(\bR\vforgetsMode\x12\x14\n" +
+	"\x05empty\x18\t \x01(\bR\x05empty\"+\n" +
+	"\x13PublishOrderRequest\x12\x14\n" +
+	"\x05write\x18\x01 \x01(\fR\x05write\"\x16\n" +
+	"\x14PublishOrderResponse\"\x0f\n" +
+	"\rOrdersRequest\"\x98\x01\n" +
+	"\x0eOrdersResponse\x12\x16\n" +
+	"\x06author\x18\x01 \x01(\tR\x06author\x12\x1d\n" +
+	"\n" +
+	"signed_hlc\x18\x02 \x01(\tR\tsignedHlc\x12\x14\n" +
+	"\x05items\x18\x03 \x01(\fR\x05items\x12'\n" +
+	"\x0funfounded_items\x18\x04 \x01(\fR\x0eunfoundedItems\x12\x10\n" +
+	"\x03hlc\x18\x05 \x01(\tR\x03hlc\"f\n" +
+	"\x15ConfirmErasureRequest\x129\n" +
+	"\bquestion\x18\x01 \x01(\v2\x1d.syncagent.v1.ErasureQuestionR\bquestion\x12\x12\n" +
+	"\x04skip\x18\x02 \x03(\tR\x04skip\"\x8f\x01\n" +
+	"\x16ConfirmErasureResponse\x12/\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x19.syncagent.v1.ErasureHostR\x05hosts\x12!\n" +
+	"\fshows_single\x18\x02 \x03(\tR\vshowsSingle\x12!\n" +
+	"\fnewer_policy\x18\x03 \x03(\tR\vnewerPolicy\"\x8f\x01\n" +
+	"\vErasureHost\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
+	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x1c\n" +
+	"\tconfirmed\x18\x03 \x01(\bR\tconfirmed\x125\n" +
+	"\areasons\x18\x04 \x03(\v2\x1b.syncagent.v1.ErasureReasonR\areasons\";\n" +
+	"\rErasureReason\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\"=\n" +
+	"\x0fErasureQuestion\x12\x14\n" +
+	"\x05items\x18\x01 \x01(\fR\x05items\x12\x14\n" +
+	"\x05empty\x18\x02 \x03(\fR\x05empty\"\xf0\x01\n" +
+	"\rErasureAnswer\x12B\n" +
+	"\tobstacles\x18\x01 \x03(\v2$.syncagent.v1.ErasureAnswer.ObstacleR\tobstacles\x12#\n" +
+	"\rpolicy_serial\x18\x02 \x01(\x04R\fpolicySerial\x12!\n" +
+	"\fshows_single\x18\x03 \x01(\bR\vshowsSingle\x1aS\n" +
+	"\bObstacle\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1b\n" +
+	"\tdetail_of\x18\x03 \x01(\tR\bdetailOf\";\n" +
 	"\x0fDeletesQuestion\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
@@ -12934,7 +13855,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05Apply\x12\x1a.syncagent.v1.ApplyRequest\x1a\x1b.syncagent.v1.ApplyResponse\"\x06\xa2\xbb\x18\x02\b\x02\x12D\n" +
 	"\x03Log\x12\x18.syncagent.v1.LogRequest\x1a\x19.syncagent.v1.LogResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01\x12R\n" +
 	"\aPreview\x12\x1c.syncagent.v1.PreviewRequest\x1a\x1d.syncagent.v1.PreviewResponse\"\b\xa2\xbb\x18\x04\b\x04\x10\x010\x01\x12R\n" +
-	"\aWritten\x12\x1c.syncagent.v1.WrittenRequest\x1a\x1d.syncagent.v1.WrittenResponse\"\b\xa2\xbb\x18\x04\b\x04\x10\x010\x01:H\n" +
+	"\aWritten\x12\x1c.syncagent.v1.WrittenRequest\x1a\x1d.syncagent.v1.WrittenResponse\"\b\xa2\xbb\x18\x04\b\x04\x10\x010\x012\xf0\x02\n" +
+	"\bErasures\x12W\n" +
+	"\x04Plan\x12 .syncagent.v1.ErasurePlanRequest\x1a!.syncagent.v1.ErasurePlanResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x010\x01\x12Z\n" +
+	"\aPublish\x12!.syncagent.v1.PublishOrderRequest\x1a\".syncagent.v1.PublishOrderResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01\x12O\n" +
+	"\x06Orders\x12\x1b.syncagent.v1.OrdersRequest\x1a\x1c.syncagent.v1.OrdersResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x010\x01\x12^\n" +
+	"\aConfirm\x12#.syncagent.v1.ConfirmErasureRequest\x1a$.syncagent.v1.ConfirmErasureResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01:H\n" +
 	"\x04rule\x12\x1e.google.protobuf.MethodOptions\x18\xb4\x87\x03 \x01(\v2\x12.syncagent.v1.RuleR\x04ruleB\x1eZ\x1csyncagent/agent/api/v1;apiv1b\x06proto3"
 
 var (
@@ -12950,7 +13876,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -13076,46 +14002,60 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaveVerdict)(nil),                // 121: syncagent.v1.WaveVerdict
 	(*WavePass)(nil),                   // 122: syncagent.v1.WavePass
 	(*WaveSignature)(nil),              // 123: syncagent.v1.WaveSignature
-	(*DeletesQuestion)(nil),            // 124: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 125: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 126: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 127: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 128: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 129: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 130: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 131: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 132: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 133: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 134: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 135: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 136: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 137: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 138: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 139: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 140: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 141: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 142: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 143: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 144: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 145: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 146: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 147: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 148: syncagent.v1.WaitingHost
-	nil,                                // 149: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 150: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 151: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 152: syncagent.v1.KnownResponse.Answer
-	nil,                                // 153: syncagent.v1.HostReport.LostSEntry
-	(*timestamppb.Timestamp)(nil),      // 154: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 155: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 156: google.protobuf.MethodOptions
+	(*ErasurePlanRequest)(nil),         // 124: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 125: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 126: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 127: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 128: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 129: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 130: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 131: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 132: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 133: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 134: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 135: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 136: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 137: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 138: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 139: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 140: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 141: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 142: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 143: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 144: syncagent.v1.MirrorPreparation
+	(*ConflictQuestion)(nil),           // 145: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 146: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 147: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 148: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 149: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 150: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 151: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 152: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 153: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 154: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 155: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 156: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 157: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 158: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 159: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 160: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 161: syncagent.v1.WaitingHost
+	nil,                                // 162: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 163: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 164: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 165: syncagent.v1.KnownResponse.Answer
+	nil,                                // 166: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 167: syncagent.v1.ErasureAnswer.Obstacle
+	(*timestamppb.Timestamp)(nil),      // 168: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 169: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 170: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	154, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	154, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	154, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	155, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	168, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	168, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	168, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	169, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	14,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	15,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	16,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -13124,15 +14064,15 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	18,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	105, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	13,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	149, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	150, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	151, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	152, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	155, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	162, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	163, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	164, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	165, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	169, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	28,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	155, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	169, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	110, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	35,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -13150,23 +14090,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	48,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	54,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	154, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	168, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	48,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	154, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	168, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	57,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	55,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	10,  // 45: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	68,  // 46: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	155, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	154, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	169, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	168, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	84,  // 49: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	87,  // 50: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	85,  // 51: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	86,  // 52: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	92,  // 53: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	87,  // 54: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	154, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	168, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	101, // 56: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	100, // 57: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	96,  // 58: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -13178,7 +14118,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	100, // 64: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	13,  // 65: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	13,  // 66: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	154, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	168, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	104, // 68: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	13,  // 69: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	108, // 70: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -13188,161 +14128,177 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	34,  // 74: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	110, // 75: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	13,  // 76: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	155, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	169, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	115, // 78: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 79: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	116, // 80: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 81: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	154, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	168, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	54,  // 83: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	148, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	126, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	125, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	161, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	139, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	138, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	117, // 87: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	153, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	154, // 89: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	136, // 90: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	124, // 91: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	119, // 92: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	121, // 93: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	122, // 94: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	127, // 95: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	123, // 96: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	11,  // 97: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	127, // 98: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	136, // 99: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	123, // 100: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	120, // 101: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	56,  // 102: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	58,  // 103: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	145, // 104: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	143, // 105: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	136, // 106: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	136, // 107: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	131, // 108: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	136, // 109: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	129, // 110: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	130, // 111: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	57,  // 112: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	57,  // 113: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	136, // 114: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	136, // 115: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	135, // 116: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	132, // 117: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	134, // 118: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	134, // 119: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	134, // 120: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	136, // 121: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	144, // 122: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	139, // 123: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	137, // 124: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	136, // 125: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	135, // 126: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	133, // 127: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	137, // 128: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	136, // 129: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	65,  // 130: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	140, // 131: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	136, // 132: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	68,  // 133: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	66,  // 134: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	105, // 135: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	142, // 136: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	141, // 137: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	57,  // 138: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	57,  // 139: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	148, // 140: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	154, // 141: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	13,  // 142: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	154, // 143: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	154, // 144: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	156, // 145: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	12,  // 146: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	14,  // 147: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	36,  // 148: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	38,  // 149: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	41,  // 150: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	15,  // 151: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	17,  // 152: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	43,  // 153: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	22,  // 154: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	26,  // 155: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	31,  // 156: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	32,  // 157: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	34,  // 158: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	109, // 159: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	111, // 160: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	29,  // 161: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	24,  // 162: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	46,  // 163: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	59,  // 164: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	61,  // 165: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	63,  // 166: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	70,  // 167: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	74,  // 168: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	67,  // 169: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	106, // 170: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	76,  // 171: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	78,  // 172: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	80,  // 173: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	65,  // 174: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	128, // 175: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	19,  // 176: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	49,  // 177: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	51,  // 178: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	113, // 179: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	146, // 180: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	72,  // 181: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	82,  // 182: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	88,  // 183: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	90,  // 184: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	93,  // 185: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	102, // 186: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	18,  // 187: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	37,  // 188: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	40,  // 189: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	42,  // 190: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	18,  // 191: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	18,  // 192: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	44,  // 193: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	23,  // 194: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	27,  // 195: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	18,  // 196: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	33,  // 197: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	18,  // 198: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	18,  // 199: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	112, // 200: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	30,  // 201: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	25,  // 202: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	47,  // 203: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	60,  // 204: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	62,  // 205: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	64,  // 206: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	71,  // 207: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	75,  // 208: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	69,  // 209: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	107, // 210: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	77,  // 211: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	79,  // 212: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	81,  // 213: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	66,  // 214: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	138, // 215: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	20,  // 216: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	50,  // 217: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	52,  // 218: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	114, // 219: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	147, // 220: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	73,  // 221: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	83,  // 222: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	89,  // 223: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	91,  // 224: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	94,  // 225: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	103, // 226: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	187, // [187:227] is the sub-list for method output_type
-	147, // [147:187] is the sub-list for method input_type
-	146, // [146:147] is the sub-list for extension type_name
-	145, // [145:146] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	166, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	136, // 89: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	168, // 90: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	149, // 91: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	137, // 92: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	135, // 93: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	119, // 94: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	121, // 95: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	122, // 96: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	140, // 97: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	123, // 98: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	126, // 99: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	13,  // 100: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	135, // 101: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	133, // 102: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	134, // 103: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	167, // 104: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	11,  // 105: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	140, // 106: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	149, // 107: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	123, // 108: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	120, // 109: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	56,  // 110: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	58,  // 111: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	158, // 112: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	156, // 113: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	149, // 114: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	149, // 115: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	144, // 116: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	149, // 117: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	142, // 118: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	143, // 119: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	57,  // 120: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	57,  // 121: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	149, // 122: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	149, // 123: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	148, // 124: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	145, // 125: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	147, // 126: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	147, // 127: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	147, // 128: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	149, // 129: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	157, // 130: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	152, // 131: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	150, // 132: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	149, // 133: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	148, // 134: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	146, // 135: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	150, // 136: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	149, // 137: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	65,  // 138: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	153, // 139: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	149, // 140: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	68,  // 141: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	66,  // 142: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	105, // 143: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	155, // 144: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	154, // 145: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	57,  // 146: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	57,  // 147: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	161, // 148: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	168, // 149: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	13,  // 150: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	168, // 151: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	168, // 152: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	170, // 153: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	12,  // 154: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	14,  // 155: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	36,  // 156: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	38,  // 157: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	41,  // 158: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	15,  // 159: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	17,  // 160: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	43,  // 161: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	22,  // 162: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	26,  // 163: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	31,  // 164: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	32,  // 165: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	34,  // 166: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	109, // 167: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	111, // 168: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	29,  // 169: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	24,  // 170: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	46,  // 171: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	59,  // 172: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	61,  // 173: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	63,  // 174: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	70,  // 175: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	74,  // 176: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	67,  // 177: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	106, // 178: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	76,  // 179: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	78,  // 180: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	80,  // 181: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	65,  // 182: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	141, // 183: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	19,  // 184: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	49,  // 185: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	51,  // 186: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	113, // 187: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	159, // 188: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	72,  // 189: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	82,  // 190: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	88,  // 191: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	90,  // 192: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	93,  // 193: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	102, // 194: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	124, // 195: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	127, // 196: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	129, // 197: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	131, // 198: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	18,  // 199: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	37,  // 200: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	40,  // 201: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	42,  // 202: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	18,  // 203: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	18,  // 204: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	44,  // 205: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	23,  // 206: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	27,  // 207: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	18,  // 208: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	33,  // 209: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	18,  // 210: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	18,  // 211: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	112, // 212: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	30,  // 213: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	25,  // 214: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	47,  // 215: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	60,  // 216: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	62,  // 217: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	64,  // 218: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	71,  // 219: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	75,  // 220: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	69,  // 221: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	107, // 222: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	77,  // 223: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	79,  // 224: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	81,  // 225: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	66,  // 226: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	151, // 227: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	20,  // 228: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	50,  // 229: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	52,  // 230: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	114, // 231: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	160, // 232: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	73,  // 233: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	83,  // 234: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	89,  // 235: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	91,  // 236: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	94,  // 237: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	103, // 238: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	125, // 239: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	128, // 240: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	130, // 241: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	132, // 242: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	199, // [199:243] is the sub-list for method output_type
+	155, // [155:199] is the sub-list for method input_type
+	154, // [154:155] is the sub-list for extension type_name
+	153, // [153:154] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -13372,9 +14328,9 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   142,
+			NumMessages:   156,
 			NumExtensions: 1,
-			NumServices:   9,
+			NumServices:   10,
 		},
 		GoTypes:           file_agent_api_v1_syncagent_proto_goTypes,
 		DependencyIndexes: file_agent_api_v1_syncagent_proto_depIdxs,

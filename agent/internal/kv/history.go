@@ -79,7 +79,7 @@ func (l *Labels) hostsOf(ctx context.Context, snap Snapshot, versions []crdtstor
 func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
 	e := l.Entry(i)
 	if i.Size < 0 {
-		e.Size, e.Dropped, e.Awaited = 0, true, i.Awaited
+		e.Size, e.Dropped, e.Awaited, e.Erased = 0, true, i.Awaited, i.Erased
 	}
 	return e
 }

@@ -14,6 +14,7 @@ type (
 	// FullStore is the Store of an agent.
 	FullStore interface {
 		Store
+		eraser
 		modeKeeper
 		newStore
 		receiver

@@ -222,6 +222,8 @@ func restorable(i *crdtstore.Item, version string) error {
 	case i.Deleted:
 		return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("version %s of %s is a delete or has expired", version, i.Path),
 			Hint: "syncagent rm deletes; syncagent history shows which versions have a value"}
+	case i.Erased:
+		return api.Errorf(api.CodeNotFound, "version %s of %s was erased", version, i.Path)
 	case i.Size < 0:
 		return &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf("version %s of %s is known, but its value is no longer held here", version, i.Path),
 			Hint: "superseded values are kept for store.history; another agent may keep them longer"}

@@ -44,6 +44,8 @@ const (
 	MembershipName = "syncagent.v1.Membership"
 	// PolicyName is the fully-qualified name of the Policy service.
 	PolicyName = "syncagent.v1.Policy"
+	// ErasuresName is the fully-qualified name of the Erasures service.
+	ErasuresName = "syncagent.v1.Erasures"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -134,6 +136,14 @@ const (
 	PolicyPreviewProcedure = "/syncagent.v1.Policy/Preview"
 	// PolicyWrittenProcedure is the fully-qualified name of the Policy's Written RPC.
 	PolicyWrittenProcedure = "/syncagent.v1.Policy/Written"
+	// ErasuresPlanProcedure is the fully-qualified name of the Erasures's Plan RPC.
+	ErasuresPlanProcedure = "/syncagent.v1.Erasures/Plan"
+	// ErasuresPublishProcedure is the fully-qualified name of the Erasures's Publish RPC.
+	ErasuresPublishProcedure = "/syncagent.v1.Erasures/Publish"
+	// ErasuresOrdersProcedure is the fully-qualified name of the Erasures's Orders RPC.
+	ErasuresOrdersProcedure = "/syncagent.v1.Erasures/Orders"
+	// ErasuresConfirmProcedure is the fully-qualified name of the Erasures's Confirm RPC.
+	ErasuresConfirmProcedure = "/syncagent.v1.Erasures/Confirm"
 )
 
 // KVClient is a client for the syncagent.v1.KV service.
@@ -1678,4 +1688,160 @@ func (UnimplementedPolicyHandler) Preview(context.Context, *connect.Request[v1.P
 
 func (UnimplementedPolicyHandler) Written(context.Context, *connect.Request[v1.WrittenRequest], *connect.ServerStream[v1.WrittenResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Policy.Written is not implemented"))
+}
+
+// ErasuresClient is a client for the syncagent.v1.Erasures service.
+type ErasuresClient interface {
+	// Plan streams what an erasure would do at each path. The caller and the agent must have the right to read the path.
+	Plan(context.Context, *connect.Request[v1.ErasurePlanRequest]) (*connect.ServerStreamForClient[v1.ErasurePlanResponse], error)
+	// Publish hands in a signed order. It returns when this agent has accepted it, which nothing can undo.
+	Publish(context.Context, *connect.Request[v1.PublishOrderRequest]) (*connect.Response[v1.PublishOrderResponse], error)
+	// Orders streams the orders that this agent has accepted, the oldest first.
+	Orders(context.Context, *connect.Request[v1.OrdersRequest]) (*connect.ServerStreamForClient[v1.OrdersResponse], error)
+	// Confirm asks each member once whether it still has what some items end. They need not be signed yet.
+	Confirm(context.Context, *connect.Request[v1.ConfirmErasureRequest]) (*connect.Response[v1.ConfirmErasureResponse], error)
+}
+
+// NewErasuresClient constructs a client for the syncagent.v1.Erasures service. By default, it uses
+// the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
+// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
+// connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewErasuresClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ErasuresClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	erasuresMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Erasures").Methods()
+	return &erasuresClient{
+		plan: connect.NewClient[v1.ErasurePlanRequest, v1.ErasurePlanResponse](
+			httpClient,
+			baseURL+ErasuresPlanProcedure,
+			connect.WithSchema(erasuresMethods.ByName("Plan")),
+			connect.WithClientOptions(opts...),
+		),
+		publish: connect.NewClient[v1.PublishOrderRequest, v1.PublishOrderResponse](
+			httpClient,
+			baseURL+ErasuresPublishProcedure,
+			connect.WithSchema(erasuresMethods.ByName("Publish")),
+			connect.WithClientOptions(opts...),
+		),
+		orders: connect.NewClient[v1.OrdersRequest, v1.OrdersResponse](
+			httpClient,
+			baseURL+ErasuresOrdersProcedure,
+			connect.WithSchema(erasuresMethods.ByName("Orders")),
+			connect.WithClientOptions(opts...),
+		),
+		confirm: connect.NewClient[v1.ConfirmErasureRequest, v1.ConfirmErasureResponse](
+			httpClient,
+			baseURL+ErasuresConfirmProcedure,
+			connect.WithSchema(erasuresMethods.ByName("Confirm")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// erasuresClient implements ErasuresClient.
+type erasuresClient struct {
+	plan    *connect.Client[v1.ErasurePlanRequest, v1.ErasurePlanResponse]
+	publish *connect.Client[v1.PublishOrderRequest, v1.PublishOrderResponse]
+	orders  *connect.Client[v1.OrdersRequest, v1.OrdersResponse]
+	confirm *connect.Client[v1.ConfirmErasureRequest, v1.ConfirmErasureResponse]
+}
+
+// Plan calls syncagent.v1.Erasures.Plan.
+func (c *erasuresClient) Plan(ctx context.Context, req *connect.Request[v1.ErasurePlanRequest]) (*connect.ServerStreamForClient[v1.ErasurePlanResponse], error) {
+	return c.plan.CallServerStream(ctx, req)
+}
+
+// Publish calls syncagent.v1.Erasures.Publish.
+func (c *erasuresClient) Publish(ctx context.Context, req *connect.Request[v1.PublishOrderRequest]) (*connect.Response[v1.PublishOrderResponse], error) {
+	return c.publish.CallUnary(ctx, req)
+}
+
+// Orders calls syncagent.v1.Erasures.Orders.
+func (c *erasuresClient) Orders(ctx context.Context, req *connect.Request[v1.OrdersRequest]) (*connect.ServerStreamForClient[v1.OrdersResponse], error) {
+	return c.orders.CallServerStream(ctx, req)
+}
+
+// Confirm calls syncagent.v1.Erasures.Confirm.
+func (c *erasuresClient) Confirm(ctx context.Context, req *connect.Request[v1.ConfirmErasureRequest]) (*connect.Response[v1.ConfirmErasureResponse], error) {
+	return c.confirm.CallUnary(ctx, req)
+}
+
+// ErasuresHandler is an implementation of the syncagent.v1.Erasures service.
+type ErasuresHandler interface {
+	// Plan streams what an erasure would do at each path. The caller and the agent must have the right to read the path.
+	Plan(context.Context, *connect.Request[v1.ErasurePlanRequest], *connect.ServerStream[v1.ErasurePlanResponse]) error
+	// Publish hands in a signed order. It returns when this agent has accepted it, which nothing can undo.
+	Publish(context.Context, *connect.Request[v1.PublishOrderRequest]) (*connect.Response[v1.PublishOrderResponse], error)
+	// Orders streams the orders that this agent has accepted, the oldest first.
+	Orders(context.Context, *connect.Request[v1.OrdersRequest], *connect.ServerStream[v1.OrdersResponse]) error
+	// Confirm asks each member once whether it still has what some items end. They need not be signed yet.
+	Confirm(context.Context, *connect.Request[v1.ConfirmErasureRequest]) (*connect.Response[v1.ConfirmErasureResponse], error)
+}
+
+// NewErasuresHandler builds an HTTP handler from the service implementation. It returns the path on
+// which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewErasuresHandler(svc ErasuresHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	erasuresMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Erasures").Methods()
+	erasuresPlanHandler := connect.NewServerStreamHandler(
+		ErasuresPlanProcedure,
+		svc.Plan,
+		connect.WithSchema(erasuresMethods.ByName("Plan")),
+		connect.WithHandlerOptions(opts...),
+	)
+	erasuresPublishHandler := connect.NewUnaryHandler(
+		ErasuresPublishProcedure,
+		svc.Publish,
+		connect.WithSchema(erasuresMethods.ByName("Publish")),
+		connect.WithHandlerOptions(opts...),
+	)
+	erasuresOrdersHandler := connect.NewServerStreamHandler(
+		ErasuresOrdersProcedure,
+		svc.Orders,
+		connect.WithSchema(erasuresMethods.ByName("Orders")),
+		connect.WithHandlerOptions(opts...),
+	)
+	erasuresConfirmHandler := connect.NewUnaryHandler(
+		ErasuresConfirmProcedure,
+		svc.Confirm,
+		connect.WithSchema(erasuresMethods.ByName("Confirm")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/syncagent.v1.Erasures/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case ErasuresPlanProcedure:
+			erasuresPlanHandler.ServeHTTP(w, r)
+		case ErasuresPublishProcedure:
+			erasuresPublishHandler.ServeHTTP(w, r)
+		case ErasuresOrdersProcedure:
+			erasuresOrdersHandler.ServeHTTP(w, r)
+		case ErasuresConfirmProcedure:
+			erasuresConfirmHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedErasuresHandler returns CodeUnimplemented from all methods.
+type UnimplementedErasuresHandler struct{}
+
+func (UnimplementedErasuresHandler) Plan(context.Context, *connect.Request[v1.ErasurePlanRequest], *connect.ServerStream[v1.ErasurePlanResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Erasures.Plan is not implemented"))
+}
+
+func (UnimplementedErasuresHandler) Publish(context.Context, *connect.Request[v1.PublishOrderRequest]) (*connect.Response[v1.PublishOrderResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Erasures.Publish is not implemented"))
+}
+
+func (UnimplementedErasuresHandler) Orders(context.Context, *connect.Request[v1.OrdersRequest], *connect.ServerStream[v1.OrdersResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Erasures.Orders is not implemented"))
+}
+
+func (UnimplementedErasuresHandler) Confirm(context.Context, *connect.Request[v1.ConfirmErasureRequest]) (*connect.Response[v1.ConfirmErasureResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Erasures.Confirm is not implemented"))
 }

@@ -1,0 +1,163 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
+)
+
+// A host answers the question about an erasure from its present state, and judges by the items in the question, signed or not. So the same
+// question gives the warnings before an admin signs, and the confirmation afterwards.
+
+// erasingStore is a kv.Store that carries out orders to erase.
+type erasingStore interface {
+	Erasures() *erasure.Set
+	Erasing(items []erasure.Item, empty []record.Tag) (obstacles []erasure.Obstacle, showsSingle bool, err error)
+}
+
+// slotTagger is a kv.Snapshot of such a store.
+type slotTagger interface {
+	SlotTags(key record.Tag) ([][]record.Tag, error)
+}
+
+var (
+	_ erasingStore = (*crdtstore.Store)(nil)
+	_ slotTagger   = (*crdtstore.Snapshot)(nil)
+)
+
+// ErasingMirrors is a part of Mirrors without which a host confirms no erasure. Mirrors is released, and cannot gain methods.
+type ErasingMirrors interface {
+	// Erasing returns what the mirrors still have of the versions that the items end.
+	Erasing(ctx context.Context, items []erasure.Item) []erasure.Obstacle
+}
+
+const (
+	// erasureTime is how long a host on a LAN has for its answer. It may wait two seconds for its services.
+	erasureTime = 5 * time.Second
+	// obstaclesOfAKind is how many obstacles with one reason an answer has at most, and maxObstacles how many in all.
+	obstaclesOfAKind, maxObstacles = 10, 100
+)
+
+// erasureQuestion is an apiv1.ErasureQuestion that is valid.
+type erasureQuestion struct {
+	items []erasure.Item
+	empty []record.Tag
+}
+
+func parseErasureQuestion(m *apiv1.ErasureQuestion) (q erasureQuestion, err error) {
+	count := len(m.GetItems()) / erasure.ItemSize
+	if count == 0 || count > erasure.MaxAsked || len(m.GetEmpty()) > count {
+		return q, fmt.Errorf("want 1 to %d items, and no more empty paths than items", erasure.MaxAsked)
+	}
+	for _, key := range m.GetEmpty() {
+		if len(key) != len(record.Tag{}) {
+			return q, fmt.Errorf("the key of a path has %d bytes, not %d", len(record.Tag{}), len(key))
+		}
+		q.empty = append(q.empty, record.Tag(key))
+	}
+	q.items, err = erasure.ParseItems(m.GetItems())
+	return q, err
+}
+
+// AnswerErasure answers a WaveQuestion about an erasure with a HostReport. It returns false for any other question.
+func (o Responder) AnswerErasure(asker record.PublicKey, question []byte) (report []byte, ok bool) {
+	q := &apiv1.WaveQuestion{}
+	if proto.Unmarshal(question, q) != nil || q.GetErasure() == nil {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), erasureTime)
+	defer cancel()
+	report, _ = proto.Marshal(&apiv1.HostReport{Erasure: o.erasureFor(ctx, asker, q.GetErasure())}) // its texts are valid
+	return report, true
+}
+
+// erasureFor returns the answer without the details that the asker may not read. The asker may be this agent.
+func (o Responder) erasureFor(ctx context.Context, asker record.PublicKey, m *apiv1.ErasureQuestion) *apiv1.ErasureAnswer {
+	rights := o.Store.Policy()
+	obstacles, showsSingle, err := o.erasing(ctx, asker, m)
+	if err != nil {
+		obstacles = []erasure.Obstacle{{Reason: erasure.Failed, Detail: err.Error(), DetailOf: "/"}}
+	}
+	answer := &apiv1.ErasureAnswer{PolicySerial: rights.Serial(), ShowsSingle: showsSingle}
+	counts := map[erasure.Reason]int{}
+	for _, one := range obstacles {
+		counts[one.Reason]++
+		if counts[one.Reason] > obstaclesOfAKind {
+			continue
+		}
+		told := &apiv1.ErasureAnswer_Obstacle{Code: string(one.Reason)}
+		if one.DetailOf == "" || asker == o.Self || rights.MayReadPath(asker, one.DetailOf) {
+			told.Detail, told.DetailOf = shortText(one.Detail), one.DetailOf
+		}
+		answer.Obstacles = append(answer.Obstacles, told)
+	}
+	return answer
+}
+
+// erasing asks the store, and then the mirrors: they can fetch a version until the store has dropped it.
+//
+// Anybody can invent items. So values and mirrors are looked at only for the paths that an order names, or that the asker may read. For
+// any other path the store says "behind".
+func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1.ErasureQuestion) (obstacles []erasure.Obstacle, showsSingle bool, err error) {
+	q, err := parseErasureQuestion(m)
+	if err != nil {
+		return nil, false, err
+	}
+	store, storeErases := o.Store.(erasingStore)
+	mirrors, mirrorsErase := o.Mirrors.(ErasingMirrors)
+	if !storeErases || !mirrorsErase {
+		return []erasure.Obstacle{{Reason: erasure.EarlierRelease}}, false, nil
+	}
+	ordered := store.Erasures()
+	unordered := func(key record.Tag) bool { return !ordered.Has(key) }
+	skipsEmpty := slices.ContainsFunc(q.empty, unordered)
+	obstacles, showsSingle, err = store.Erasing(q.items, slices.DeleteFunc(q.empty, unordered))
+	if err != nil {
+		return nil, false, err
+	}
+	open, err := o.itemsOpenTo(asker, ordered, q.items)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(obstacles) == 0 && (skipsEmpty || len(open) < len(q.items)) { // the order has come a moment ago
+		obstacles = append(obstacles, erasure.Obstacle{Reason: erasure.Behind})
+	}
+	if len(open) > 0 {
+		obstacles = append(obstacles, mirrors.Erasing(ctx, open)...)
+	}
+	return obstacles, showsSingle, nil
+}
+
+// itemsOpenTo returns the items whose paths an order names, or the asker may read.
+func (o Responder) itemsOpenTo(asker record.PublicKey, ordered *erasure.Set, items []erasure.Item) (open []erasure.Item, err error) {
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	tagger, hasTags := snap.(slotTagger)
+	rights := o.Store.Policy()
+	hidden := func(tags []record.Tag) bool { return !rights.MayRead(asker, tags) }
+	for _, i := range items {
+		isOpen := ordered.Has(i.Path)
+		if !isOpen && hasTags {
+			lists, err := tagger.SlotTags(i.Path)
+			if err != nil {
+				return nil, err
+			}
+			isOpen = len(lists) > 0 && !slices.ContainsFunc(lists, hidden) // one list proves nothing: any writer can forge it
+		}
+		if isOpen {
+			open = append(open, i)
+		}
+	}
+	return open, nil
+}
