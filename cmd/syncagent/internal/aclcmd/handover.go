@@ -1,6 +1,7 @@
 package aclcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"slices"
@@ -64,7 +65,7 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	}
 	if slices.Equal(to, network.Admins.Keys()) {
 		env.Note("nothing to change")
-		return awaitFollowers(ctx, env, network)
+		return thenAwaitFollowers(ctx, env, network, offerToSignOrders(ctx, env, network, args, signers, o))
 	}
 	removesKey := slices.ContainsFunc(network.Admins.Keys(), func(key record.PublicKey) bool { return !slices.Contains(to, key) })
 	admin, err := network.Successor(to, signers)
@@ -95,7 +96,13 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	if removesKey {
 		warnOfOpenInvitations(ctx, env)
 	}
-	return awaitFollowers(ctx, env, admin.Network)
+	return thenAwaitFollowers(ctx, env, admin.Network, carryOrders(ctx, env, admin, args, o.from != ""))
+}
+
+// thenAwaitFollowers reports on the hosts even if an earlier step has failed. That step's error comes first: it says what to repeat.
+func thenAwaitFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network, failed error) error {
+	err := awaitFollowers(ctx, env, network)
+	return cmp.Or(failed, err)
 }
 
 // handoverKeys returns the new admins, ascending, and all private keys that the user gave.
@@ -116,7 +123,7 @@ func handoverKeys(network *hostcmd.Network, args, files []string) (to []record.P
 	}
 	to = acl.Pin(network.ID, to).Keys()
 	if slices.Equal(to, network.Admins.Keys()) {
-		return to, nil, nil
+		return to, signers, nil
 	}
 	if len(files) == 0 {
 		files = []string{""}

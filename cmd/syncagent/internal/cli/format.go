@@ -37,11 +37,13 @@ func AuthorOf(e *apiv1.Entry) string {
 	return "-"
 }
 
-// ContentOf describes a version in one word: its size, deleted, not-arrived or dropped.
+// ContentOf describes a version in one word: its size, deleted, not-arrived, erased or dropped.
 func ContentOf(e *apiv1.Entry) string {
 	switch {
 	case e.GetAwaited():
 		return "not-arrived"
+	case e.GetErased():
+		return "erased"
 	case e.GetDropped():
 		return "dropped"
 	case e.GetDeleted() && e.GetExpires() != nil: // a delete has no expiry

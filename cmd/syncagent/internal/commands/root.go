@@ -7,6 +7,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/datacmd"
+	"syncagent/cmd/syncagent/internal/erasecmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/mirrorcmd"
 	"syncagent/cmd/syncagent/internal/rolloutcmd"
@@ -29,6 +30,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.Watch(env),
 		valuecmd.History(env),
 		valuecmd.Restore(env),
+		erasecmd.Erase(env),
 		datacmd.Import(env),
 		datacmd.Export(env),
 		nest(mirrorcmd.Mirror(env),

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/datacmd"
+	"syncagent/cmd/syncagent/internal/erasecmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/statuscmd"
 	"syncagent/cmd/syncagent/internal/valuecmd"
@@ -36,6 +37,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.Watch(env),
 		valuecmd.History(env),
 		valuecmd.Restore(env),
+		erasecmd.Erase(env),
 		datacmd.Import(env),
 		datacmd.Export(env),
 	)

@@ -26,11 +26,15 @@ var (
 	inputFiles  = writes("in/pub/a", "changed", "in/sec/b", firstRound["sec/b"])
 	changedJSON = `"value":"` + base64.StdEncoding.EncodeToString([]byte("changed")) + `"`
 	depotHasIt  = sees("depot", "get $P/sec/b", prints("changed"))
+	oldIsErased = exits("depot", "get $P/sec/b $OLD", cli.ExitNotFound)
 	clientIsOut = exits("depot", "acl can $CLIENT write $P", cli.ExitDenied)
 	dropsClient = editsPolicy("$CLIENT $P rw", "$CLIENT $P read")
 )
 
-const initsFleet = "init --fleet $D/fleet --peer 127.0.0.1"
+const (
+	initsFleet = "init --fleet $D/fleet --peer 127.0.0.1"
+	erasesOld  = "erase $P/sec/b -y --timeout 10s --admin-key $ADMIN"
+)
 
 // table says what exit code 0 promises. Each row has the prefix $P with the values of both rounds, and the directory $D. $THEN is a time
 // between the rounds, $OLD and $NEW are the versions of sec/b, and $BACKUP is the depot's backup. The rows run in this order.
@@ -90,6 +94,11 @@ var table = []row{
 		before: inTurn(writes("in/sec/new", "changed"), backdates("in/sec/new")), effect: unchanged},
 	{of: "mirror", line: "mirror $P $D/in --once --mode both --state-dir $D/state", promise: "an edit replaces no later value",
 		before: editsBeforeTheDepot, prepared: values{"sec/own": "later"}, effect: unchanged},
+	{of: "erase", line: erasesOld, promise: "no host has the old version, and no value changes", remote: true, effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
+	{of: "erase", line: "erase -r $P -y --timeout 10s --admin-key $ADMIN", promise: "no host has an old version below the prefix, and no value changes", remote: true,
+		effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
+	{of: "erase", line: "erase $P/sec/b --dry-run", promise: "no host has the old version", refused: true,
+		always: sees("depot", "get $P/sec/b $OLD", gives(firstRound["sec/b"]))},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
@@ -238,6 +247,11 @@ var table = []row{
 	{of: "Mirrors.ReportMirror", request: `{"id":"$CLIENT","mirror":{"name":"$CLIENT","prefix":"$P","dir":"$D/out","mode":"pull","state":"ok"}}`,
 		promise: "status lists the mirror", atOnce: sees("subject", "status -o json", prints("$D/out"))},
 	{of: "Storage.Compact", request: `{}`, promise: "no value changes", effect: unchanged},
+	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged,
+		atOnce: sees("depot", "get $P/sec/b $OLD", gives(firstRound["sec/b"]))},
+	{of: "Erasures.Publish", line: erasesOld, promise: "all hosts erase the old version", remote: true, inEnd: oldIsErased},
+	{of: "Erasures.Confirm", line: erasesOld, promise: "a host that confirms lacks the old version", remote: true, atOnce: oldIsErased},
+	{of: "Erasures.Orders", request: `{}`, promise: "it names no path", atOnce: lacks("/t/")},
 	{of: "Work.Progress", request: `{}`, promise: "it reports only work that runs", atOnce: lacks("doing")},
 	{of: "Fleet.Hosts", request: `{"timeout":"1s"}`, promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject`)},
 	{of: "Fleet.Waiting", request: `{}`, promise: "it lists only hosts that wait", atOnce: lacks("name")},

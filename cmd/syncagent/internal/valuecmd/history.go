@@ -21,6 +21,7 @@ type versionJSON struct {
 	Dropped bool   `json:"dropped,omitempty"`
 	Awaited bool   `json:"awaited,omitempty"`
 	Host    string `json:"host,omitempty"`
+	Erased  bool   `json:"erased,omitempty"`
 }
 
 type historyOptions struct {
@@ -148,7 +149,7 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	env.Ignored("the list of a prefix has no versions", "long")
 	timeOf := cli.TimesOf(changes)
 	cli.ShowTable(env, changes, func(e *apiv1.Entry) any {
-		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), ""}
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), "", e.GetErased()}
 	}, withValue([]string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, o.values, nil), func(e *apiv1.Entry) []string {
 		return withValue([]string{timeOf(e), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}, o.values, e)
 	})
@@ -203,7 +204,7 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long, values bool) {
 	}
 	timeOf := cli.TimesOf(r.GetEntries())
 	cli.ShowTable(env, r.GetEntries(), func(e *apiv1.Entry) any {
-		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), r.GetHosts()[e.GetVersion()]}
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), r.GetHosts()[e.GetVersion()], e.GetErased()}
 	}, withValue(head, values, nil), func(e *apiv1.Entry) []string {
 		version := e.GetVersion()
 		if !long {

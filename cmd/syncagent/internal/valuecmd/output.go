@@ -3,6 +3,7 @@ package valuecmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,13 +43,16 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	if below, err := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: path}); err == nil && below.GetCount() > 0 {
 		return e.WithHint("paths below it: %d (%s %s)", below.GetCount(), command, shell.Quote(path))
 	}
-	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 2})
 	if err != nil || !r.GetEntries()[0].GetDeleted() {
 		return e
 	}
 	last := r.GetEntries()[0]
 	if last.GetExpires() != nil {
 		return e.WithHint("it expired at %s; %s wrote it at %s", last.GetExpires().AsTime().Format(time.RFC3339), cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+	}
+	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetErased) {
+		return e.WithHint("%s deleted it at %s, and its last value was erased", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
 	}
 	hlc, err := record.ParseHLC(last.GetHlc())
 	if err != nil {

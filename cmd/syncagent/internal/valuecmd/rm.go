@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/lease"
 	"syncagent/internal/shell"
 )
 
@@ -64,7 +66,33 @@ func runRm(ctx context.Context, env *cli.Env, args []string, o rmOptions) error 
 	if err != nil {
 		return err
 	}
+	if w.Written > 0 && env.Stdout.IsTerminal() && !env.Quiet {
+		mentionErase(ctx, env, args[0], o.recursive)
+	}
 	return w.Await(ctx)
+}
+
+// lookForPrivate is how long rm looks for a private value among those that it has deleted.
+const lookForPrivate = time.Second
+
+// mentionErase tells a user who has deleted a private value that it is still in the history.
+func mentionErase(ctx context.Context, env *cli.Env, path string, recursive bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookForPrivate)
+	defer cancel()
+	private := false
+	_, _ = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: path, BeforeDelete: true}, func(e *apiv1.Entry) error { // it is only a hint
+		private = lease.Private(uint16(e.GetMode())) && (recursive || e.GetPath() == path)
+		if private || !recursive {
+			return errFirst
+		}
+		return nil
+	})
+	switch {
+	case private && recursive:
+		env.Note("private values stay in the history; `syncagent erase -r %s` removes them from every host", shell.Quote(path))
+	case private:
+		env.Note("the value stays in the history; `syncagent erase %s` removes it from every host", shell.Quote(path))
+	}
 }
 
 func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string, o rmOptions) error {

@@ -1,0 +1,157 @@
+package erasecmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/rollout"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
+	"syncagent/internal/shell"
+)
+
+// plan is what an erasure does, as the agent says.
+type plan struct {
+	network   record.NetworkID
+	path      string
+	recursive bool
+
+	paths    []*apiv1.PlannedErasure
+	items    []erasure.Item // that all hosts have to confirm
+	newItems []erasure.Item // that need a signature
+	empty    []record.Tag   // the keys of the paths without any version
+	versions int64          // that the new items end
+	hlc      record.HLC     // to sign with
+}
+
+func askPlan(ctx context.Context, env *cli.Env, network record.NetworkID, path string, recursive bool) (*plan, error) {
+	defer env.Busy("reading the history")()
+	p := &plan{network: network, path: path, recursive: recursive}
+	request := &apiv1.ErasurePlanRequest{Path: path, Recursive: recursive}
+	err := cli.Receive(ctx, env, env.Agent().Erasures.Plan, request, func(r *apiv1.ErasurePlanResponse) (err error) {
+		for _, planned := range r.GetPaths() {
+			if err := p.add(planned); err != nil {
+				return err
+			}
+		}
+		p.hlc, err = record.ParseHLC(r.GetHlc())
+		return err
+	})
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		return nil, api.Errorf(api.CodeOldVersion, "this agent is too old to erase").WithHint("upgrade it, or name another agent with --server")
+	case err == nil && len(p.items) == 0: // no host would be asked anything
+		return nil, api.Errorf(api.CodeInternal, "the agent's plan for %s is empty", path)
+	}
+	return p, err
+}
+
+// add takes the plan for one path.
+func (p *plan) add(planned *apiv1.PlannedErasure) error {
+	items, err := erasure.ParseItems(planned.GetItems())
+	if err != nil {
+		return err
+	}
+	newItems, err := erasure.ParseItems(planned.GetNewItems())
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(newItems, func(i erasure.Item) bool { return !p.belongs(planned.GetPath(), i) }) {
+		return api.Errorf(api.CodeInternal, "nothing was signed: the agent's plan erases at another path than %s", p.path).
+			WithHint("that host may be compromised; use another one")
+	}
+	p.paths = append(p.paths, planned)
+	p.items = append(p.items, items...)
+	p.newItems = append(p.newItems, newItems...)
+	p.versions += int64(len(planned.GetVersions())) + planned.GetMoreVersions()
+	if planned.GetEmpty() {
+		p.empty = append(p.empty, p.network.PathKey(planned.GetPath()))
+	}
+	return nil
+}
+
+// belongs reports whether an item ends only what the user has named. Items name paths by hashes, so a stolen host could otherwise
+// have the history of any path signed away. Below a prefix, a void version may lack a name.
+func (p *plan) belongs(path string, i erasure.Item) bool {
+	named := func(path string) bool { return path == p.path || (p.recursive && record.Covers(p.path, path)) }
+	switch {
+	case i.Kind == erasure.None:
+		return true
+	case path == "":
+		return p.recursive && i.Kind == erasure.Single
+	case i.Path != p.network.PathKey(path):
+		return false
+	}
+	target, isCopy := rollout.Target(path)
+	return named(path) || (isCopy && named(target))
+}
+
+// print lists the versions that go, and says what stays.
+func (p *plan) print(env *cli.Env) {
+	var rows [][]string
+	for _, planned := range p.paths {
+		path := cli.OrDash(planned.GetPath())
+		for _, v := range planned.GetVersions() {
+			version := v.GetVersion()
+			if env.Stdout.IsTerminal() {
+				version = cli.ShortVersion(version)
+			}
+			rows = append(rows, []string{cli.TimeOf(v.GetHlc()), cli.AuthorOf(v), version, path})
+		}
+		if more := planned.GetMoreVersions(); more > 0 {
+			rows = append(rows, []string{"-", "-", fmt.Sprintf("(%d older)", more), path})
+		}
+	}
+	if len(rows) > 0 && !env.JSON() {
+		cli.Table(env.Stdout, []string{"WRITTEN", "AUTHOR", "VERSION", "PATH"}, rows)
+	}
+	p.warnOfLiveValues(env)
+	if newer := p.pathsWith(func(e *apiv1.PlannedErasure) bool { return e.GetNewer() > 0 }); len(newer) > 0 {
+		env.Warn("versions that are newer than the current one stay, at %s", cli.Some(newer))
+	}
+	if len(p.empty) > 0 {
+		env.Warn("this host knows no version of %s; check the spelling", p.path)
+	}
+	switch modes := p.pathsWith((*apiv1.PlannedErasure).GetForgetsMode); {
+	case len(p.newItems) == 0:
+		env.Note("nothing new to erase: an earlier order covers it")
+	case len(modes) > 0:
+		env.Note("the mode of %s is forgotten too: give --mode with the next put", cli.Some(modes))
+	}
+}
+
+// warnOfLiveValues names the values that stay, and how to end them.
+func (p *plan) warnOfLiveValues(env *cli.Env) {
+	var values, rollouts []string
+	for _, path := range p.pathsWith((*apiv1.PlannedErasure).GetStays) {
+		prefix, _, inRollout := record.CutRollout(path)
+		if !inRollout {
+			values = append(values, path)
+		} else if _, isCopy := rollout.Target(path); isCopy && !slices.Contains(rollouts, prefix) {
+			rollouts = append(rollouts, prefix)
+		}
+	}
+	if len(values) > 0 {
+		env.Warn("the current value stays at %s", cli.Some(values))
+		env.Hint("to erase it too, delete it with `syncagent rm %s`, and erase again", shell.Quote(values[0]))
+	}
+	for _, prefix := range rollouts {
+		env.Warn("a copy stays in the rollout of %s", prefix)
+		env.Hint("to erase it too, end the rollout with `syncagent rollout stop %s`, and erase again", shell.Quote(prefix))
+	}
+}
+
+func (p *plan) pathsWith(is func(*apiv1.PlannedErasure) bool) (paths []string) {
+	for _, planned := range p.paths {
+		if is(planned) {
+			paths = append(paths, planned.GetPath())
+		}
+	}
+	return paths
+}

@@ -1,0 +1,91 @@
+package erasecmd
+
+import (
+	"fmt"
+	"strings"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// The types of -o json.
+type (
+	resultJSON struct {
+		Paths  []pathJSON        `json:"paths"`
+		Signed bool              `json:"signed"`
+		Hosts  []api.MessageJSON `json:"hosts"`
+	}
+	pathJSON struct {
+		Path         string        `json:"path"`
+		Stays        bool          `json:"stays"`
+		Versions     []versionJSON `json:"versions"`
+		MoreVersions int64         `json:"more_versions,omitempty"`
+	}
+	versionJSON struct {
+		Version string `json:"version"`
+		HLC     string `json:"hlc"`
+		Author  string `json:"author"`
+		Alias   string `json:"alias"`
+	}
+)
+
+// printResult prints all that the command has found and done, with -o json. People have seen the plan already.
+func printResult(env *cli.Env, p *plan, signed bool, hosts []*apiv1.ErasureHost) {
+	if !env.JSON() {
+		return
+	}
+	result := resultJSON{Signed: signed, Hosts: cli.MessagesJSON(hosts)}
+	for _, planned := range p.paths {
+		one := pathJSON{Path: planned.GetPath(), Stays: planned.GetStays(), Versions: []versionJSON{}, MoreVersions: planned.GetMoreVersions()}
+		for _, v := range planned.GetVersions() {
+			one.Versions = append(one.Versions, versionJSON{v.GetVersion(), v.GetHlc(), v.GetAuthor(), v.GetAlias()})
+		}
+		result.Paths = append(result.Paths, one)
+	}
+	cli.PrintJSON(env.Stdout, result)
+}
+
+// conclude says what an erasure does not reach, and fails unless all hosts have confirmed.
+func conclude(env *cli.Env, hosts []*apiv1.ErasureHost) error {
+	left := unconfirmed(hosts)
+	count := fmt.Sprintf("%d of %s", len(hosts)-len(left), api.Counted(len(hosts), "host"))
+	if len(left) == 0 {
+		env.Note("erased on %s", count)
+	}
+	env.Note("this does not reach backups, exports, free disk blocks, remote readers, removed hosts and services,\n" +
+		"  copies at other paths, chunks that the current value shares, or hashes; replace a secret that has leaked")
+	if len(left) == 0 {
+		return nil
+	}
+	var lines []string
+	for _, h := range left {
+		for _, r := range h.GetReasons() {
+			lines = append(lines, describe(h, r))
+		}
+	}
+	return &api.Error{
+		Code: api.CodeReplicas, Message: "erased on " + count + "; these have not confirmed:" + indented(lines),
+		Hint: "each host erases as soon as it can, but deletes no files that are set aside; repeat the command to check",
+		Err:  cli.HostProgressError(cli.MessagesJSON(hosts)),
+	}
+}
+
+// errNotSigned is the result of a dry run that has found something to erase.
+func errNotSigned(hosts []*apiv1.ErasureHost) error {
+	return &api.Error{
+		Code: api.CodeReplicas, Message: "not erased: a dry run signs nothing", Hint: "repeat the command without --dry-run",
+		Err: cli.HostProgressError(cli.MessagesJSON(hosts)),
+	}
+}
+
+// describe returns one reason of a host as a line.
+func describe(h *apiv1.ErasureHost, r *apiv1.ErasureReason) string {
+	line := h.GetName() + ": " + r.GetCode()
+	if r.GetDetail() != "" {
+		line += ": " + r.GetDetail()
+	}
+	return line
+}
+
+func indented(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }
