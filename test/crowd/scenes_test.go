@@ -1,12 +1,15 @@
 package crowd
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"testing"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -26,6 +29,7 @@ var scenes = []scene{
 	{"policy", (*fleet).changePolicy},
 	{"waves", (*fleet).waves},
 	{"everyone", (*fleet).everyoneWrites},
+	{"erase", (*fleet).erase},
 	{"off", (*fleet).powerOff},
 	{"cut", (*fleet).cut},
 	{"boot", (*fleet).boot},
@@ -62,6 +66,40 @@ func (f *fleet) wait() {
 	f.measure("wait: put --wait all --for triggered", 3, func() { f.putAndWait("plain", "all") })
 	f.measure("wait: hosts", 2, f.hostsAreListed)
 	f.measure("wait: peers", 1, f.peersAreConnected)
+}
+
+// erase takes back a value that every host has had as a file.
+func (f *fleet) erase() {
+	f.fullNames()
+	secret := f.putAndWait("plain", "all")
+	f.putAndWait("plain", "all")
+	if !hasBytes(f.t, f.hosts[0].Dir, secret) {
+		f.t.Fatal("the search does not find the old value")
+	}
+	f.measure("erase: until all hosts have confirmed", 1, func() {
+		f.writer.Must("erase", "/plain/file", "--yes", "--admin-key", f.adminKey, "--timeout", process.Patience.String())
+	})
+	for _, h := range f.hosts {
+		if hasBytes(f.t, h.Dir, secret) {
+			f.t.Errorf("%s still has the old value", h.Name)
+		}
+	}
+}
+
+// hasBytes reports whether a file below a directory contains a text.
+func hasBytes(t *testing.T, dir, text string) (found bool) {
+	must(t, filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() && !found {
+			var content []byte
+			content, err = os.ReadFile(name)
+			found = bytes.Contains(content, []byte(text))
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the agent runs
+			return nil
+		}
+		return err
+	}))
+	return found
 }
 
 var listedAway = regexp.MustCompile(`\saway\s`)

@@ -26,7 +26,7 @@ var scenarios = map[string]func(*victim){
 	"create": replicates, "start": replicates, "turn": replicates, "segment": replicates,
 	"sync": replicates, "fetch": replicates, "peers": replicates,
 	"mirror": mirrors, "journal": mirrors, "trigger": mirrors, "watch": mirrors,
-	"rebuild": rebuilds, "scrub": scrubs, "restore": restores, "commit": writesMuch, "history": compacts,
+	"rebuild": rebuilds, "scrub": scrubs, "rewrite": erases, "restore": restores, "commit": writesMuch, "history": compacts,
 }
 
 // after names the death that has to come first, for steps of a recovery.
@@ -328,6 +328,22 @@ func scrubs(v *victim) {
 	v.acknowledged(map[string]string{"/kept": "w"})
 	v.Stop()
 	s.mustNotBeIn(v.t, v.Data(), "after the rewrite")
+}
+
+// erases has the victim rewrite its store while it runs. After its death, the erasure continues without another command.
+func erases(v *victim) {
+	s := newSecrets()
+	v.Start()
+	v.fleet.Apply(process.Everything)
+	v.acknowledged(map[string]string{"/kept": "v"})
+	v.a.MustPut("/secret", s.of(200))
+	v.a.Must("rm", "/secret")
+	v.whole()
+	s.mustBeIn(v.t, v.Host)
+	v.a.Run("erase", "/secret", "-y", "--timeout", "2s") // whether the victim confirms in time does not matter
+	v.until(func() error { return s.goneFrom(v.t, v.Host) })
+	v.until(func() error { return confirmed(v.a, "/secret") })
+	v.whole()
 }
 
 // compacts replaces what the victim wrote, after its history of a week has passed.
