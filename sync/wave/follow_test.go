@@ -121,3 +121,18 @@ func TestLastStepSearchesForNoHostThatTheRollLacks(t *testing.T) {
 		t.Errorf("takes the change: %t, after it has asked %d hosts", v.Take, len(f.asked))
 	}
 }
+
+func TestG14_FollowerWaitsForHostsOfTheRollThatItHasNeverMet(t *testing.T) {
+	t.Parallel()
+	f := newFollower("1", "3", "all")
+	f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1}, Roll: rollOf(1, 2, 3, 40, 50)}}
+	f.look()
+	for i := range byte(100) {
+		f.answers[ID{i + 1}] = Answer{Kind: NotParticipating}
+	}
+	f.answers[ID{2}], f.answers[ID{3}] = Answer{Kind: Away}, Answer{Kind: Away} // the second step has taken them down
+	f.pass(nil, 1)
+	if v := f.look(); v.Take || v.Who != (ID{3}) {
+		t.Errorf("takes the change: %t, waits for host %d", v.Take, v.Who[0])
+	}
+}
