@@ -8,6 +8,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/p2p/limits"
 )
 
 const (
@@ -28,7 +29,8 @@ type slowMembers struct {
 
 type slowRest struct {
 	retry
-	noted time.Time
+	noted  time.Time
+	waited time.Duration // for the answer to the last question
 }
 
 // noteUnanswered takes a question that was asked at some time. Questions that were under way together count once.
@@ -42,6 +44,7 @@ func (sm *slowMembers) noteUnanswered(member record.PublicKey, asked time.Time) 
 	if r := sm.rests[member]; !asked.Before(r.noted) {
 		r.failed(slowRestLeast, slowRestMost)
 		r.noted = time.Now()
+		r.waited = time.Since(asked)
 		sm.rests[member] = r
 	}
 }
@@ -52,20 +55,27 @@ func (sm *slowMembers) forget(member record.PublicKey) {
 	delete(sm.rests, member)
 }
 
-func (sm *slowMembers) isResting(member record.PublicKey) bool {
+// isResting ignores a question that was given up before the line could carry its answer. Otherwise a caller that polls with a short timeout
+// would keep patient ones from ever asking a distant member.
+func (sm *slowMembers) isResting(s *session) bool {
+	needs := limits.Frame // through a relay, whose far line this host cannot measure
+	if s.over == nil {
+		needs = unansweredAfter + s.delay()
+	}
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
-	return time.Now().Before(sm.rests[member].after)
+	r := sm.rests[s.key]
+	return r.waited >= needs && time.Now().Before(r.after)
 }
 
 // awaitTurn returns true when a member may be asked, or false if ctx ends first. A connected one that has recovered shows that by a pong.
 func (sm *slowMembers) awaitTurn(ctx context.Context, s *session) bool {
-	if !sm.isResting(s.key) {
+	if !sm.isResting(s) {
 		return true
 	}
 	before := s.promptPongs.Load()
 	s.pingSignal.Notify()
-	for sm.isResting(s.key) && s.promptPongs.Load() == before {
+	for sm.isResting(s) && s.promptPongs.Load() == before {
 		if !pause.For(ctx, patiencePoll) {
 			return false
 		}

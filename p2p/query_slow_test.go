@@ -11,12 +11,14 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/limits"
 )
 
 // askedInVain returns a querier whose questions get no answer, and the number of those that it has sent.
 func askedInVain(t *testing.T) (q *querier, s *session, sent *int) {
 	keys, policy := testMembers(t, 2)
 	s, sent = newSession(policy.Keys[1], member), new(int)
+	s.rtt = time.Millisecond
 	q = &querier{sessions: tableOf(s), meter: testMeter(t, newFake(keys[0], policy), nil)}
 	q.open = func(ctx context.Context, _ *session, _ protocol.ID) (*codec.Conn, func(error), error) {
 		*sent++
@@ -47,18 +49,36 @@ func TestMemberThatDoesNotAnswerIsAskedEverMoreRarely(t *testing.T) {
 	}
 }
 
+func TestDistantMemberRestsOnlyIfItHadTimeToAnswer(t *testing.T) {
+	for _, relayed := range []bool{false, true} {
+		for each, rare := range map[time.Duration]bool{3 * time.Second: false, limits.Frame: true} {
+			bubble.Test(t, func(t *testing.T) {
+				const polls = 100
+				q, s, sent := askedInVain(t)
+				if relayed {
+					s = newRoute(record.PublicKey{1}, s)
+				} else {
+					s.rtt = 2 * time.Second
+				}
+				poll(q, s, each, polls*each)
+				if (*sent < polls) != rare {
+					t.Errorf("relayed is %t: %d of %d questions of %s each were sent", relayed, *sent, polls, each)
+				}
+			})
+		}
+	}
+}
+
 func TestPromptPongEndsTheRestOfAMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var slow slowMembers
 		s := newSession(record.PublicKey{1}, member)
-		for range 5 {
-			slow.noteUnanswered(s.key, time.Now())
-		}
+		slow.noteUnanswered(s.key, time.Now().Add(-time.Minute))
 		go func() {
 			<-s.pingSignal
 			s.noteRoundTrip(time.Millisecond)
 		}()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), slowRestLeast/4)
 		defer cancel()
 		if !slow.awaitTurn(ctx, s) {
 			t.Error("it is not asked")
