@@ -96,9 +96,11 @@ func (w *watch) look(now time.Time) (changed []*session) {
 		if found != alive && (isNeighbour(i) || s.reports.Load() < enoughReports) {
 			lost = append(lost, s.key)
 		}
+		if found != alive && isNeighbour(i) { // also a mute one: a TCP proxy acknowledges for peers that it cannot reach
+			mayBeCutOff = true
+		}
 		switch {
 		case found == dead:
-			mayBeCutOff = mayBeCutOff || isNeighbour(i)
 			w.drop(s)
 		case found == mute:
 			changed = append(changed, s)

@@ -230,3 +230,19 @@ func TestSilentPeerIsReportedUnlessManyHaveDoneSo(t *testing.T) {
 		}
 	}
 }
+
+func TestG11_PartitionBehindAProxyHasAllPeersPinged(t *testing.T) {
+	w := &watch{loaded: func() bool { return false }, sessions: newSessionTable(), acknowledges: func(peer.ID) bool { return true }}
+	_, policy := testMembers(t, neighbours+1)
+	for _, k := range policy.Keys {
+		w.sessions.add(newSession(k, member))
+	}
+	members, _ := w.ring()
+	silent, atRest := members[0], members[neighbours/2]
+	silent.rtt = time.Millisecond
+	silent.lastReceived.Store(int64(uptime() - limits.Silent - 2*limits.Dead))
+	silent.notePing(time.Now().Add(-2 * limits.Dead))
+	if muted := w.look(time.Now()); len(muted) != 1 || !atRest.signExpected.Load() {
+		t.Errorf("%d peers are mute, and the one at rest is in doubt: %t", len(muted), atRest.signExpected.Load())
+	}
+}
