@@ -29,6 +29,7 @@ type largeNetwork struct {
 	report   *apiv1.HostReport
 	caughtUp bool          // this host has all of its blocks
 	behind   time.Duration // its clock
+	frozen   bool          // it answers nothing
 	idle     atomic.Bool   // it has a connection, which ends during the next search
 }
 
@@ -51,7 +52,7 @@ func (*largeNetwork) Hear(record.PublicKey)                 {}
 func (*largeNetwork) Heard() map[record.PublicKey]time.Time { return nil }
 
 func (n *largeNetwork) Undialled(context.Context) []record.PublicKey {
-	if n.idle.Swap(false) {
+	if n.idle.Swap(false) || n.frozen {
 		return nil
 	}
 	key, _ := record.ParsePublicKey(n.id)
@@ -60,7 +61,11 @@ func (n *largeNetwork) Undialled(context.Context) []record.PublicKey {
 
 func (n *largeNetwork) AskerSkew(record.PublicKey) (time.Duration, bool) { return -n.behind, true }
 
-func (n *largeNetwork) Report(context.Context, record.PublicKey) ([]byte, error) {
+func (n *largeNetwork) Report(ctx context.Context, _ record.PublicKey) ([]byte, error) {
+	if n.frozen {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return proto.Marshal(n.report)
 }
 
@@ -136,6 +141,24 @@ func TestWaitConnectedKeepsAHostWhoseIdleConnectionEnds(t *testing.T) {
 			t.Errorf("it was not asked where it stands: %s", problem)
 		}
 	})
+}
+
+func TestWaitConnectedAsksOnlyItsHostsForTheirSplay(t *testing.T) {
+	for frozen, want := range map[bool]time.Duration{true: 0, false: time.Minute + 10*time.Second} {
+		bubble.Test(t, func(t *testing.T) {
+			h, _ := hostInLargeNetwork(t, &largeNetwork{frozen: frozen, report: &apiv1.HostReport{SplayMs: time.Minute.Milliseconds()}})
+			version, err := h.store.Write(t.Context(), []crdtstore.Op{{Path: "/p", Value: []byte("1")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			request := &apiv1.WaitRequest{Path: "/p", Version: version.String(), Connected: true, Stage: apiv1.Stage_STAGE_TRIGGERED}
+			_, err = h.Wait(asAgent(t), connect.NewRequest(request))
+			if took := time.Since(began); err != nil || took != want {
+				t.Errorf("frozen is %t: the wait took %s, want %s: %v", frozen, took, want, err)
+			}
+		})
+	}
 }
 
 func TestExpiredValueIsJudgedByTheClockOfAnUnconnectedAsker(t *testing.T) {

@@ -510,13 +510,27 @@ func (g *goal) answer(hosts []*hostProgress, c *access.Caller, p *acl.Policy) *a
 // splayAsked is how long members have to say how long their commands wait on purpose.
 const splayAsked = 2 * time.Second
 
-// splay returns the longest time that a command waits on purpose on one of the hosts.
+// splay returns the longest time that a command waits on purpose on one of the hosts. It asks no others: a frozen one that the wait
+// skips would delay it.
 func (q *Querier) splay(ctx context.Context, hosts []*hostProgress) time.Duration {
-	longest := int64(0)
-	for _, h := range q.AskHostsPatiently(ctx, splayAsked) { // one that is away, or older, has no report
-		if slices.ContainsFunc(hosts, func(p *hostProgress) bool { return p.key.String() == h.GetPeerId() }) {
-			longest = max(longest, h.GetReport().GetSplayMs())
+	hosts = q.withoutStopped(slices.Clone(hosts))
+	reports := make([]*apiv1.HostReport, len(hosts))
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		if h.key == q.own.Self {
+			reports[i] = q.own.report()
+			continue
 		}
+		all.Go(func() {
+			ctx, cancel := q.withPatience(ctx, h.key, splayAsked)
+			defer cancel()
+			reports[i], _ = q.own.askReport(ctx, h.key) // one that is away, or older, has no report
+		})
+	}
+	all.Wait()
+	longest := int64(0)
+	for _, r := range reports {
+		longest = max(longest, r.GetSplayMs())
 	}
 	return time.Duration(min(longest, maxWait.Milliseconds())) * time.Millisecond
 }
