@@ -105,7 +105,8 @@ func (n *waveNetwork) send(ctx context.Context, host record.PublicKey, q *apiv1.
 	case err != nil:
 		return nil, err
 	}
-	return report, proto.Unmarshal(answer, report)
+	// Passes are handed on. With padding, they would make this host's own answers too large for a frame.
+	return report, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, report)
 }
 
 // tell sends each member the message that is made for it, unless that is nil. It ignores answers and errors.

@@ -111,7 +111,7 @@ func (g *waveGate) addPasses(replies map[wave.ID]reply, hosts map[wave.ID]p2p.Pe
 		others := r.news.GetPasses()
 		for _, m := range append(offered, others[:min(len(others), maxSignatures)]...) {
 			p, isNew := g.readPass(m, hosts)
-			if !isNew {
+			if !isNew || !g.readsAll(hosts[p.Host].Peer, change) { // the answer of a reader of a part would not count either
 				continue
 			}
 			if !isSigned(m, g.Network, questions()) { // it has put other questions, so the rest will not fit either
@@ -121,6 +121,11 @@ func (g *waveGate) addPasses(replies map[wave.ID]reply, hosts map[wave.ID]p2p.Pe
 		}
 	}
 	g.setPasses(change)
+}
+
+func (g *waveGate) readsAll(host record.PublicKey, change []mirror.Planned) bool {
+	rights := g.Store.Policy()
+	return !slices.ContainsFunc(change, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 }
 
 // digestsOf returns those of the questions about a change, as send would send them.

@@ -1,11 +1,13 @@
 package mirrors
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -23,6 +25,7 @@ type handedOn struct {
 	follower *apiv1.WaveFollower
 	answer   *apiv1.WaveAnswer
 	signer   *waveNetwork
+	host     record.PublicKey // that the pass names
 	member   bool
 	age      time.Duration
 	forge    func(*apiv1.WavePass)
@@ -45,6 +48,7 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 		"another network":      func(h *handedOn) { h.signer.Network[0]++ },
 		"another key":          func(h *handedOn) { h.signer.Key = simKey("other") },
 		"no member":            func(h *handedOn) { h.member = false },
+		"no reader":            func(h *handedOn) { h.signer.Key, h.host = simKey("other"), record.KeyOf(simKey("other")) },
 		"too old":              func(h *handedOn) { h.age = passLife + time.Second },
 		"another time":         func(h *handedOn) { h.forge = func(p *apiv1.WavePass) { p.Signatures[0].AtMs++ } },
 		"another census":       func(h *handedOn) { h.forge = func(p *apiv1.WavePass) { p.Signatures[0].Hosts = 1 } },
@@ -57,17 +61,17 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 		g := newWaves(Options{Store: store, Log: quiet()}, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCheck})
 		g.turn = wave.NewTurn(g.Steps, g.hold(), wave.ID{1})
 		g.turn.Members(make([]wave.ID, 70))
-		change, key := []mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}}, record.KeyOf(simKey("first"))
+		change, key := []mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}}, record.KeyOf(simKey("operator"))
 		for name, spoil := range cases {
-			h := handedOn{question: g.pageQuestion(change), follower: g.follower(change), member: true, forge: func(*apiv1.WavePass) {}}
-			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Options: Options{Store: store, Key: simKey("first")}}
+			h := handedOn{question: g.pageQuestion(change), follower: g.follower(change), host: key, member: true, forge: func(*apiv1.WavePass) {}}
+			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Options: Options{Store: store, Key: simKey("operator")}}
 			spoil(&h)
 			signature := h.signer.sign(h.answer, digestOfQuestion(h.question, h.follower.GetHoldMs()), h.follower)
-			p := &apiv1.WavePass{Host: key[:], Signatures: []*apiv1.WaveSignature{signature}}
+			p := &apiv1.WavePass{Host: h.host[:], Signatures: []*apiv1.WaveSignature{signature}}
 			h.forge(p)
 			time.Sleep(h.age)
 			g.passes = passes{}
-			hosts := map[wave.ID]p2p.PeerStatus{g.place(key): {Peer: key, Member: h.member}}
+			hosts := map[wave.ID]p2p.PeerStatus{g.place(h.host): {Peer: h.host, Member: h.member}}
 			g.addPasses(map[wave.ID]reply{{2}: {news: &apiv1.WaveNews{Passes: []*apiv1.WavePass{p}}}}, hosts, change)
 			if counts := len(g.passes) > 0; counts != (name == "") {
 				t.Errorf("%q: the pass counts: %t", name, counts)
@@ -77,6 +81,23 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 			if len(g.passes) > 0 {
 				t.Errorf("%q: the pass does not expire", name)
 			}
+		}
+	})
+}
+
+func TestG10_PassIsKeptWithoutItsPadding(t *testing.T) {
+	t.Parallel()
+	padded := &apiv1.WavePass{}
+	padded.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, 99, protowire.BytesType), make([]byte, 1000)))
+	ask := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
+		return proto.Marshal(&apiv1.HostReport{Wave: &apiv1.WaveAnswer{News: &apiv1.WaveNews{Passes: []*apiv1.WavePass{padded}}}})
+	}
+	bubble.Test(t, func(t *testing.T) {
+		store := staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(t.TempDir()))
+		n := &waveNetwork{Options: Options{Store: store, Ask: ask}}
+		report, err := n.send(t.Context(), record.PublicKey{2}, &apiv1.WaveQuestion{})
+		if kept := report.GetWave().GetNews().GetPasses(); err != nil || len(kept) != 1 || proto.Size(kept[0]) > 0 {
+			t.Errorf("the answer has %d bytes: %v", proto.Size(report), err)
 		}
 	})
 }
