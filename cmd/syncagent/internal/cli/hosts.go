@@ -75,7 +75,7 @@ func onlyBeginsLike(p *apiv1.Peer, word string) bool {
 type ProgressTable struct {
 	UpTo      apiv1.Stage // a host that has reached it was not followed any further, so what it lacked then is unknown
 	Versions  bool        // add the column VERSION
-	CauseOnce bool        // see CauseOnce
+	CauseOnce bool        // see CauseOnce; only for a terminal, because scripts may search the row of any host for the cause
 }
 
 // PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or

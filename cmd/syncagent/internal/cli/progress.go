@@ -28,9 +28,12 @@ type Progress struct {
 	stop        func()                 // returns when nothing is printed any more
 }
 
+// StderrIsTerminal reports whether a person reads standard error. Otherwise a script may.
+func (env *Env) StderrIsTerminal() bool { return isTerminal(env.RawStderr) }
+
 // NewProgress starts a progress line. It returns nil with --quiet, or if standard error is not a terminal.
 func (env *Env) NewProgress(doing, unit string) *Progress {
-	if env.Quiet || !isTerminal(env.RawStderr) {
+	if env.Quiet || !env.StderrIsTerminal() {
 		return nil
 	}
 	return startProgress(env.RawStderr, doing, unit)

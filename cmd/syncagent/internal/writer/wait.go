@@ -111,7 +111,8 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 // waitFailure reports the progress of each agent. If the question has named hosts, it blames only those: it did not wait for the others.
 func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named []string, what string) error {
 	if !w.env.JSON() {
-		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: true})
+		table := cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: w.env.StderrIsTerminal()}
+		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), table)
 	}
 	var lacking, failed, idle, heldBack []string
 	stage := w.wait.GetStage()
@@ -123,7 +124,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 		case h.GetUnmirrored() && h.GetStage() > 0 && stage > apiv1.Stage_STAGE_STORED:
 			idle = append(idle, h.GetName())
 		case h.GetStage() >= stage:
-		case h.GetStage() > 0 && held:
+		case h.GetStage() > 0 && held && !w.env.JSON(): // for scripts, the message names every host with an error
 			heldBack = append(heldBack, h.GetName())
 			failed = withName(failed, stopper)
 		case h.GetStage() > 0 && h.GetError() != "":

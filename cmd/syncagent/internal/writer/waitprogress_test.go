@@ -2,6 +2,7 @@ package writer
 
 import (
 	"context"
+	"io"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -85,20 +86,22 @@ func TestFailedWaitCountsTheHostsThatAreHeldBack(t *testing.T) {
 	const held = "mirror m: held back: web2 stopped it: the check refused it"
 	for _, c := range []struct {
 		errors, named []string // of web1, web2 and web3
-		want          string
+		text, json    string
 	}{
-		{[]string{held, "mirror m: the check refused it", held}, nil, "failed on web2, and 2 other hosts did not try it"},
-		{[]string{held, "", ""}, []string{"web1"}, "failed on web2, and 1 other host did not try it"},
-		{[]string{"mirror m: held back: another host has stopped it"}, nil, "held back on web1"},
+		{[]string{held, "mirror m: the check refused it", held}, nil, "failed on web2, and 2 other hosts did not try it", "failed on web1, web2, web3"},
+		{[]string{held, "", ""}, []string{"web1"}, "failed on web2, and 1 other host did not try it", "failed on web1"},
+		{[]string{"mirror m: held back: another host has stopped it"}, nil, "held back on web1", "failed on web1"},
 	} {
 		r := &apiv1.WaitResponse{}
 		for i, text := range c.errors {
 			name := "web" + string(rune('1'+i))
 			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text})
 		}
-		w := &Writer{env: &cli.Env{Format: "json"}, wait: &apiv1.WaitRequest{Stage: triggered}}
-		if e := api.ErrorOf(w.waitFailure(t.Context(), r, c.named, "")); !strings.HasSuffix(e.Message, "agents: "+c.want) {
-			t.Errorf("%q, want %q", e.Message, c.want)
+		for format, want := range map[string]string{"text": c.text, "json": c.json} {
+			w := &Writer{env: &cli.Env{Format: format, Stderr: io.Discard}, wait: &apiv1.WaitRequest{Stage: triggered}}
+			if e := api.ErrorOf(w.waitFailure(t.Context(), r, c.named, "")); !strings.HasSuffix(e.Message, "agents: "+want) {
+				t.Errorf("%s: %q, want %q", format, e.Message, want)
+			}
 		}
 	}
 }
