@@ -63,7 +63,8 @@ func UsageLines(cmd *cobra.Command) (lines []string) {
 }
 
 // printHelp prints the help screen of a command. Scripts read "Usage:", "Aliases:" and the lines of the flags, so those are not wrapped.
-func printHelp(w io.Writer, cmd *cobra.Command) {
+// For the same reason, only a terminal gets a screen without the global flags.
+func printHelp(w *Output, cmd *cobra.Command) {
 	fmt.Fprintf(w, "%s\n\nUsage:\n  %s\n", Description(cmd), strings.Join(UsageLines(cmd), "\n  "))
 	if len(cmd.Aliases) > 0 {
 		fmt.Fprintf(w, "\nAliases:\n  %s\n", cmd.NameAndAliases())
@@ -76,10 +77,13 @@ func printHelp(w io.Writer, cmd *cobra.Command) {
 		printCommands(w, cmd, group)
 	}
 	printFlags(w, cmd)
-	if cmd.HasParent() {
-		fmt.Fprint(w, "\nGlobal flags, such as --output, --timeout and --server: syncagent help\n")
-	} else {
+	switch {
+	case !cmd.HasParent():
 		fmt.Fprintf(w, "\n%s\n\n", Conventions)
+	case w.IsTerminal():
+		fmt.Fprint(w, "\nGlobal flags, such as --output, --timeout and --server: syncagent help\n")
+	default:
+		fmt.Fprintf(w, "\nGlobal Flags:\n%s\n", cmd.InheritedFlags().FlagUsages())
 	}
 	fmt.Fprintf(w, "Manual: %s%s\n", ManualDir, ManualLink(cmd))
 }
