@@ -217,7 +217,8 @@ func (p *fleetPlan) report(env *cli.Env, cfg *config.Config, policy *acl.File) {
 		result["name"], result["group"], result["until"] = i.Name, i.Group, i.Until.Format(time.RFC3339)
 		files = shell.Quote(cfg.File)
 	}
-	env.Note("next: copy %s to /etc/syncagent on each host, and run `systemctl enable --now syncagent` there", files)
+	env.Note("next: copy %s to /etc/syncagent on each host, and run `syncagent services enable` there", files)
+	env.Note("that lets the admin key run commands as root; to start only the agent, run `systemctl enable --now syncagent` instead")
 	env.Show(result, func() {})
 }
 
