@@ -29,7 +29,7 @@ var (
 	eraseHosts  = flag.Int("erase.hosts", 3, "hosts in BenchmarkErase")
 	eraseValues = flag.Int("erase.values", 10_000, "values of 100 bytes in BenchmarkErase")
 	eraseOrders = flag.Int("erase.orders", 1000, "erasures in BenchmarkAfterErasures")
-	eraseIdle   = flag.Duration("erase.idle", time.Minute, "for how long BenchmarkAfterErasures watches the idle agent")
+	eraseIdle   = flag.Duration("erase.idle", 90*time.Second, "for how long BenchmarkAfterErasures lets the agent rest, and then watches it")
 )
 
 // thousand returns a batch of values below a prefix.
@@ -131,7 +131,7 @@ func BenchmarkAfterErasures(b *testing.B) {
 			if orders > 0 {
 				h.Must("erase", "-r", "/erased", "--dry-run", "--timeout", "80s")
 			}
-			time.Sleep(*eraseIdle / 2) // the mergers of the database come to rest
+			time.Sleep(*eraseIdle) // a minute after its start, an agent reads its whole chain
 			before := processorTime(b, h)
 			time.Sleep(*eraseIdle)
 			rested := processorTime(b, h)

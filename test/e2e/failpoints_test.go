@@ -333,7 +333,7 @@ func scrubs(v *victim) {
 // erases has the victim rewrite its store while it runs. After its death, the erasure continues without another command.
 func erases(v *victim) {
 	s := newSecrets()
-	v.Start()
+	v.revive()
 	v.fleet.Apply(process.Everything)
 	v.acknowledged(map[string]string{"/kept": "v"})
 	v.a.MustPut("/secret", s.of(200))

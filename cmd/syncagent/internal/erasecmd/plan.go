@@ -118,7 +118,8 @@ func (p *plan) print(env *cli.Env) {
 	if len(p.empty) > 0 {
 		env.Warn("this host knows no version of %s; check the spelling", p.path)
 	}
-	switch modes := p.pathsWith((*apiv1.PlannedErasure).GetForgetsMode); {
+	modes := p.pathsWith((*apiv1.PlannedErasure).GetForgetsMode)
+	switch {
 	case len(p.newItems) == 0:
 		env.Note("nothing new to erase: an earlier order covers it")
 	case len(modes) > 0:

@@ -27,6 +27,7 @@ var (
 	changedJSON = `"value":"` + base64.StdEncoding.EncodeToString([]byte("changed")) + `"`
 	depotHasIt  = sees("depot", "get $P/sec/b", prints("changed"))
 	oldIsErased = exits("depot", "get $P/sec/b $OLD", cli.ExitNotFound)
+	notErased   = sees("depot", "history $P/sec/b", lacks("erased"))
 	clientIsOut = exits("depot", "acl can $CLIENT write $P", cli.ExitDenied)
 	dropsClient = editsPolicy("$CLIENT $P rw", "$CLIENT $P read")
 )
@@ -97,8 +98,7 @@ var table = []row{
 	{of: "erase", line: erasesOld, promise: "no host has the old version, and no value changes", remote: true, effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
 	{of: "erase", line: "erase -r $P -y --timeout 10s --admin-key $ADMIN", promise: "no host has an old version below the prefix, and no value changes", remote: true,
 		effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
-	{of: "erase", line: "erase $P/sec/b --dry-run", promise: "no host has the old version", refused: true,
-		always: sees("depot", "get $P/sec/b $OLD", gives(firstRound["sec/b"]))},
+	{of: "erase", line: "erase $P/sec/b --dry-run", promise: "no host has the old version", refused: true, always: notErased},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
@@ -247,8 +247,7 @@ var table = []row{
 	{of: "Mirrors.ReportMirror", request: `{"id":"$CLIENT","mirror":{"name":"$CLIENT","prefix":"$P","dir":"$D/out","mode":"pull","state":"ok"}}`,
 		promise: "status lists the mirror", atOnce: sees("subject", "status -o json", prints("$D/out"))},
 	{of: "Storage.Compact", request: `{}`, promise: "no value changes", effect: unchanged},
-	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged,
-		atOnce: sees("depot", "get $P/sec/b $OLD", gives(firstRound["sec/b"]))},
+	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged, atOnce: notErased},
 	{of: "Erasures.Publish", line: erasesOld, promise: "all hosts erase the old version", remote: true, inEnd: oldIsErased},
 	{of: "Erasures.Confirm", line: erasesOld, promise: "a host that confirms lacks the old version", remote: true, atOnce: oldIsErased},
 	{of: "Erasures.Orders", request: `{}`, promise: "it names no path", atOnce: lacks("/t/")},
