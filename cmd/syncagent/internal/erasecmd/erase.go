@@ -115,9 +115,10 @@ func checkBeforeSigning(ctx context.Context, env *cli.Env, p *plan) ([]*apiv1.Er
 	if err != nil {
 		return nil, err
 	}
-	hasSingle := slices.ContainsFunc(p.newItems, func(i erasure.Item) bool { return i.Kind == erasure.Single })
-	if hasSingle && len(answers.judgeOtherwise) > 0 {
-		return nil, api.Errorf(api.CodePrecondition, "nothing was signed: a version that this host's policy does not allow may be the live value on %s",
+	// A host that lacks a revocation would name the thief's version as the floor, and one that lacks a grant would name a live value singly.
+	endsVersions := slices.ContainsFunc(p.newItems, func(i erasure.Item) bool { return i.Kind != erasure.None })
+	if endsVersions && len(answers.judgeOtherwise) > 0 {
+		return nil, api.Errorf(api.CodePrecondition, "nothing was signed: by another policy, one of these versions may be the live value on %s",
 			cli.Some(answers.judgeOtherwise)).WithHint("repeat this when all hosts have the same policy; `syncagent hosts` shows theirs")
 	}
 	warnOfHosts(env, answers.hosts)

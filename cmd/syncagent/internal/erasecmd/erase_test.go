@@ -116,16 +116,29 @@ func TestWaitEndsWhenOnlyAnOperatorCanHelp(t *testing.T) {
 	}
 }
 
-func TestG16_NoSingleIsSignedWhileAHostJudgesOtherwise(t *testing.T) {
+func TestG16_NoVersionIsSignedAwayWhileAHostJudgesOtherwise(t *testing.T) {
 	t.Parallel()
-	for _, answer := range []*apiv1.ConfirmErasureResponse{{ShowsSingle: []string{"b"}}, {NewerPolicy: []string{"b"}}} {
-		answer.Hosts = []*apiv1.ErasureHost{host("a", erasure.Behind), host("b", erasure.Behind)}
-		env := envOf(t, func(*apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse { return answer })
-		for kind, want := range map[erasure.Kind]api.Code{erasure.Single: api.CodePrecondition, erasure.Below: ""} {
-			_, err := checkBeforeSigning(t.Context(), env, &plan{newItems: []erasure.Item{{Version: version, Kind: kind}}})
-			if api.CodeOf(err) != want {
-				t.Errorf("kind %d after %v: %v", kind, answer, err)
-			}
+	b := []string{"b"}
+	for _, c := range []struct {
+		kind               erasure.Kind
+		newer, showsSingle []string
+		want               api.Code
+	}{
+		{erasure.Below, b, nil, api.CodePrecondition},
+		{erasure.Expired, b, nil, api.CodePrecondition},
+		{erasure.Single, b, nil, api.CodePrecondition},
+		{erasure.Single, nil, b, api.CodePrecondition},
+		{erasure.None, b, nil, ""},
+		{erasure.Below, nil, nil, ""},
+		{erasure.Single, nil, nil, ""},
+	} {
+		env := envOf(t, func(*apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse {
+			hosts := []*apiv1.ErasureHost{host("a", erasure.Behind), host("b", erasure.Behind)}
+			return &apiv1.ConfirmErasureResponse{Hosts: hosts, NewerPolicy: c.newer, ShowsSingle: c.showsSingle}
+		})
+		_, err := checkBeforeSigning(t.Context(), env, &plan{newItems: []erasure.Item{{Version: version, Kind: c.kind}}})
+		if api.CodeOf(err) != c.want {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
