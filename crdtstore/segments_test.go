@@ -171,6 +171,34 @@ func TestG7_WithdrawnRightLeavesNoByteInASegment(t *testing.T) {
 	}
 }
 
+// TestG7_WithdrawnRightLeavesNoByteThatWasDroppedEarlier holds the same for an entry that has left the history while it could be read.
+func TestG7_WithdrawnRightLeavesNoByteThatWasDroppedEarlier(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	ops := []Op{{Path: "/secret/000", Value: manyValue("/secret", 0)}}
+	for i := range 40 { // so more than half of the segment stays in use
+		ops = append(ops, Op{Path: fmt.Sprintf("/many/%03d", i), Value: manyValue("/many", i)})
+	}
+	if _, err := a.Write(t.Context(), ops); err != nil {
+		t.Fatal(err)
+	}
+	b.pull(a)
+	a.put("/secret/000", "small")
+	b.pull(a)
+	n.clock.advance(view.Horizon + 2*time.Hour)
+	b.put("/secret/000", "newer")
+	b.fileBytes()
+	if !b.disk.chunks.has(manyValue("/secret", 0)) {
+		t.Fatal("b should have a segment with it")
+	}
+	b.apply(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /many rw", "b /secret write"))
+	eventually(t, "files without what b may not read", func() bool {
+		b.fileBytes()
+		return !b.disk.chunks.has(manyValue("/secret", 0))
+	})
+	b.checkMany("/many", 0, 40)
+}
+
 // TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn holds the same for an entry that a compaction drops before its path was judged by the
 // new policy.
 func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {

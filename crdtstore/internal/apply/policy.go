@@ -98,12 +98,26 @@ func (t *Turn) putInForce(p *acl.Policy, stay bool) {
 		l.counters.JudgeAnew()
 		t.rows.Set(schema.UnknownAuthorKey(nil), nil)
 	}
+	if !stay && readsLess(l.Policy(), p, l.Self) { // nothing tells which paths the dropped entries in a segment had
+		t.condemnSegments()
+	}
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
 		l.publishPolicies() // first, so that a reader finds the text of the policy in force
 		l.enforce(p)
 		l.newPolicy()
 	}
+}
+
+// readsLess reports whether the next policy takes any right to read from a host.
+func readsLess(now, next *acl.Policy, host record.PublicKey) bool {
+	lost := func(prefix string) bool { return now.MayReadPath(host, prefix) && !next.MayReadPath(host, prefix) }
+	for prefix := range now.Prefixes() {
+		if lost(prefix) {
+			return true
+		}
+	}
+	return lost("/")
 }
 
 // newPolicy reports that another policy is in force, or that there are new texts for others.

@@ -70,6 +70,12 @@ func (t *Turn) SkipRewrite() error {
 
 // CondemnSegments has the next turns move the live entries out of all segments that have dead ones.
 func (t *Turn) CondemnSegments() error {
+	t.condemnSegments()
+	return nil
+}
+
+// condemnSegments is CondemnSegments as a part of another task.
+func (t *Turn) condemnSegments() {
 	all := &t.loop.segments
 	for number, g := range all.all {
 		if g.Live < g.Size {
@@ -77,7 +83,6 @@ func (t *Turn) CondemnSegments() error {
 			t.segments[number] = true
 		}
 	}
-	return nil
 }
 
 // MovesCondemned reports whether the turns are still emptying condemned segments. It fails if they have had to leave one.
