@@ -177,7 +177,7 @@ func (p *erasurePlanner) add(plan erasure.PathPlan, slots []*view.Slot) error {
 		case s.State == view.Void || !p.rules.Allowed(s):
 			plan.Items = append(plan.Items, erasure.Item{Path: plan.Key, Version: s.Version, Kind: erasure.Single})
 		default:
-			plan.Above = append(plan.Above, erasure.Authored{Version: s.Version, Author: s.Author})
+			plan.Newer++
 		}
 	}
 	if err := p.addFloor(&plan, latest, slots); err != nil {

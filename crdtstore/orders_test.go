@@ -244,7 +244,7 @@ func describePlans(plans []erasure.PathPlan) string {
 		for _, i := range p.Items {
 			line += []string{erasure.Below: " below", erasure.Expired: " expired", erasure.Single: " single", erasure.None: " none"}[i.Kind]
 		}
-		line += fmt.Sprintf(" %d/%d/%d", len(p.New), len(p.Versions), len(p.Above))
+		line += fmt.Sprintf(" %d/%d/%d", len(p.New), len(p.Versions), p.Newer)
 		for i, set := range []bool{p.Stays, p.ForgetsMode, p.Empty} {
 			if set {
 				line += []string{" stays", " forgets", " empty"}[i]

@@ -17,7 +17,7 @@ type PathPlan struct {
 	New   []Item // those of them that no accepted order of a present admin implies
 
 	Versions []Authored // that the new items end and no earlier order has ended, newest first
-	Above    []Authored // allowed versions above the floor, which stay
+	Newer    int        // how many allowed versions are above the floor; they stay
 
 	Stays       bool // the floor is a live value
 	ForgetsMode bool // the path is deleted, and only erased versions have its mode

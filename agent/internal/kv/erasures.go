@@ -114,7 +114,7 @@ func (l *Labels) planned(p *erasure.PathPlan) *apiv1.PlannedErasure {
 	listed := p.Versions[:min(len(p.Versions), maxPlannedVersions)]
 	out := &apiv1.PlannedErasure{
 		Path: p.Path, Items: erasure.AppendItems(nil, p.Items), NewItems: erasure.AppendItems(nil, p.New),
-		MoreVersions: int64(len(p.Versions) - len(listed)), Newer: int64(len(p.Above)),
+		MoreVersions: int64(len(p.Versions) - len(listed)), Newer: int64(p.Newer),
 		Stays: p.Stays, ForgetsMode: p.ForgetsMode, Empty: p.Empty,
 	}
 	for _, v := range listed {
