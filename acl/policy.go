@@ -299,6 +299,9 @@ func (p *Policy) Member(k record.PublicKey) bool {
 // Members returns all identities that may replicate, in ascending order. The slice is the caller's.
 func (p *Policy) Members() []record.PublicKey { return slices.Clone(p.orNone().members) }
 
+// MemberCount returns the length of Members, without a copy of them.
+func (p *Policy) MemberCount() int { return len(p.orNone().members) }
+
 // Known reports whether the policy names k at all: as an identity, or as former, retired or revoked.
 func (p *Policy) Known(k record.PublicKey) bool { return p.orNone().known[k] }
 

@@ -192,7 +192,7 @@ func (ax *addrExchange) send(s *session, held map[codec.RecordMark]bool) {
 // for records: now and then, and as long as some are missing and there is progress.
 func (ax *addrExchange) look(now time.Time) {
 	connected := ax.sessions.sorted()
-	members, records := len(ax.replica.Rights().Members()), ax.book.Len()
+	members, records := countMembers(ax.replica.Rights()), ax.book.Len()
 	changed := members != ax.members || records != ax.records || !slices.Equal(connected, ax.connected)
 	ax.connected, ax.members, ax.records = connected, members, records
 	if changed {

@@ -193,7 +193,7 @@ func (ad *admission) proofLoop(ctx context.Context) {
 			err := ad.offerPolicy(ctx, p)
 			stuck := time.Since(stuckSince)
 			next = time.Now().Add(min(stuck/4, offerRetry))
-			missesOthers := stuck > unprovenAfter && len(ad.replica.Rights().Members()) > 1
+			missesOthers := stuck > unprovenAfter && countMembers(ad.replica.Rights()) > 1
 			if why, ok := errors.AsType[unprovenError](err); ok {
 				message = why.Error()
 			} else if missesOthers && ad.gate.role(p) != member {

@@ -68,3 +68,11 @@ func guestsOf(rights record.Rights) optional.GuestList {
 	}
 	return noGuests{}
 }
+
+// countMembers is for loops that look every second: Members makes a copy.
+func countMembers(rights record.Rights) int {
+	if counter, ok := rights.(optional.MemberCounter); ok {
+		return counter.MemberCount()
+	}
+	return len(rights.Members())
+}

@@ -97,7 +97,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		var looking sync.WaitGroup
 		targets := ad.targetsToMeet()
 		for _, t := range targets {
-			members := len(ad.replica.Rights().Members())
+			members := countMembers(ad.replica.Rights())
 			if present[t.Text] != nil { // the list has it twice
 				continue
 			}

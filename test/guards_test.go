@@ -91,7 +91,7 @@ var guards = []guard{
 		"TestG10_InventedMarksAreCharged", ""},
 	{"marks by the origin only", `if w.Sig != nil || len`, `if len`,
 		"TestMarksNeedTheirOrigin", "of a client"},
-	{"history stays until this agent is caught up", `case c.caughtUp() == 0 && len(policy.Members()) > 1:`, `case false:`,
+	{"history stays until this agent is caught up", `case c.caughtUp() == 0 && policy.MemberCount() > 1:`, `case false:`,
 		"TestHistoryStays", "no_other_member"},
 	{"history stays for earlier versions", `case !c.peers.gone(c.loop.Clock.Milli()) && policy.Format() < record.LastFormat:`, `case false:`,
 		"TestHistoryStays", "earlier_version"},

@@ -120,7 +120,7 @@ func (one *Mirror) state() state {
 func (s *state) addGate(g *waveGate) {
 	s.gate = g.snapshot()
 	if g != nil && s.gone.IsZero() {
-		s.gate.rounds = g.Steps.Rounds(len(g.Store.Policy().Members()))
+		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
 		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}
 }

@@ -20,6 +20,11 @@ type Inviter interface {
 	InvitesPermanently() bool
 }
 
+// MemberCounter is a record.Rights that counts its members without copying them.
+type MemberCounter interface {
+	MemberCount() int
+}
+
 // HolderFinder is a p2p.Replica that knows whom else to ask.
 type HolderFinder interface {
 	EntryHolders(connected func(record.PublicKey) bool) record.Holders

@@ -210,7 +210,7 @@ func (c *Compactor) measureAgain() bool {
 
 // historyShare is how many bytes of writes that no longer count this agent may keep.
 func (c *Compactor) historyShare() int64 {
-	return historyKept / int64(max(1, len(c.loop.Policy().Members())))
+	return historyKept / int64(max(1, c.loop.Policy().MemberCount()))
 }
 
 // measure adds up the own chains. It ends with ctx.
