@@ -13,7 +13,8 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// departures has the last sign of each member whose connection has ended since this agent started. It is safe for concurrent use.
+// departures has the last sign of each member whose connection has ended since this agent started, other than by agreement
+// (see spares). It is safe for concurrent use.
 type departures struct {
 	mu sync.Mutex
 	at map[record.PublicKey]time.Time
@@ -29,6 +30,10 @@ func (d *departures) note(s *session, rights record.Rights) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if s.parted.Load() { // it runs, whatever happened before
+		delete(d.at, s.key)
+		return
+	}
 	d.at[s.key] = time.Now().Add(-s.silentFor())
 	maps.DeleteFunc(d.at, func(k record.PublicKey, _ time.Time) bool { return !rights.Member(k) })
 }
@@ -68,7 +73,7 @@ func (n *Node) CutOff() []string {
 	if !n.life.hasBegun() || n.Paused() || n.founder.isCandidate() {
 		return nil
 	}
-	complete := len(n.sessions.sorted()) >= len(n.replica.Rights().Members())-1
+	complete := len(n.sessions.sorted()) >= countMembers(n.replica.Rights())-1
 	if complete || !n.dialer.BootstrapIsLost() || n.isDialledThroughNAT() {
 		return nil
 	}

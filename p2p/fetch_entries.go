@@ -148,6 +148,7 @@ func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (
 			return found, err
 		}
 		found = true
+		s.use()
 		if t.Crowded() {
 			break
 		}

@@ -88,15 +88,16 @@ type broadcaster struct {
 // network, an agent that is connected to all members does without: the copies would at least double the work of gossip. In a quiet one
 // they cost little, and bridge a connection that has just died.
 func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
-	return sinceLast >= busyWithin || len(br.sessions.members()) < len(rights.Members())-1
+	return sinceLast >= busyWithin || len(br.sessions.members()) < countMembers(rights)-1
 }
 
 // pace returns how many own messages a second are sent under load. In a large network only some members are connected: as many
 // of the others are taken to publish.
 func (br *broadcaster) pace(rights record.Rights) rate.Limit {
 	others := len(br.sessions.publishers())
-	if connected := len(br.sessions.members()); connected >= br.connections {
-		others = others * max(len(rights.Members()), connected) / connected
+	connected, members := len(br.sessions.sorted()), countMembers(rights)
+	if members-1 > br.connections && connected >= min(defaultLinks, br.connections) {
+		others = others * members / connected
 	}
 	return rate.Limit(min(max(paceTotal/(1+others), paceLeast), paceMost))
 }

@@ -39,7 +39,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 			br.sessions.of(peer.ID(rune(i))).lastFresh = at
 		}
 	}
-	all := &fakePolicy{Keys: make([]record.PublicKey, 2*defaultConnections)}
+	all := &fakePolicy{Keys: make([]record.PublicKey, defaultConnections)}
 	connect(30)
 	if got := br.pace(all); got != paceMost {
 		t.Errorf("alone: %v", got)
@@ -52,6 +52,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	if got := br.pace(all); got != paceMost {
 		t.Errorf("alone again: %v", got)
 	}
+	all = &fakePolicy{Keys: make([]record.PublicKey, 2*defaultConnections)}
 	connect(defaultConnections)
 	publish(time.Now().Add(time.Hour))
 	if got := br.pace(all); got != paceTotal/39 {

@@ -34,6 +34,7 @@ import (
 
 const (
 	defaultConnections = 64
+	defaultLinks       = 6 // about as many other hosts choose this one
 	stopTimeout        = 1500 * time.Millisecond
 )
 
@@ -58,7 +59,8 @@ type Options struct {
 	// PeerBytes is how many bytes a second each peer may have this agent receive, unpack and serve for long, and 64 times as
 	// many at once. Past it the peer is read and served more slowly. 0 means without limit.
 	PeerBytes int64
-	// Connections is how many members the node stays connected to, if so many answer; more may dial it. 0 means 64.
+	// Connections is how many members the node stays connected to, if so many answer; more may dial it. 0 means all in a network of up
+	// to 65 members, and six in a larger one.
 	Connections   int
 	PeersFile     string // keeps known addresses; empty: they are not kept
 	Log           *slog.Logger
@@ -149,6 +151,7 @@ type Node struct {
 	handshaker  *handshaker
 	dialer      *dial.Dialer
 	watch       *watch
+	spares      *spares
 	partition   *partition
 	runs        *runs
 	departures  *departures
@@ -184,7 +187,7 @@ func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
 // New makes the node and listens on the addresses of the options. An address that another process listens on is an error, see
 // ErrPortInUse, and so is a host that has none of them. Nobody is admitted before Run.
 func New(o Options) (*Node, error) {
-	o.setDefaults()
+	links := o.setDefaults()
 	key, err := crypto.UnmarshalEd25519PrivateKey(o.Key)
 	if err != nil || len(o.Key) != ed25519.PrivateKeySize { // libp2p also takes a longer form
 		return nil, errors.New("identity key is missing")
@@ -199,7 +202,7 @@ func New(o Options) (*Node, error) {
 	}
 	codec.Prepare()
 	self := record.KeyOf(o.Key)
-	n, err := assemble(o, identity{key: key, public: self, id: self.PeerID(), network: o.Network, name: o.Name, version: o.Version})
+	n, err := assemble(o, links, identity{key: key, public: self, id: self.PeerID(), network: o.Network, name: o.Name, version: o.Version})
 	if err != nil {
 		return nil, err
 	}
@@ -218,10 +221,13 @@ func New(o Options) (*Node, error) {
 	return n, nil
 }
 
-func (o *Options) setDefaults() {
+// setDefaults also returns how many members the node stays connected to if it cannot dial them all.
+func (o *Options) setDefaults() (links int) {
+	links = o.Connections
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Connections <= 0 {
 		o.Connections = defaultConnections
+		links = defaultLinks
 	}
 	if o.Alarm == nil {
 		o.Alarm = func(string, string) {}
@@ -243,6 +249,7 @@ func (o *Options) setDefaults() {
 	if len(o.Version) > codec.MaxVersionLen || !codec.Printable(o.Version) {
 		o.Version = ""
 	}
+	return links
 }
 
 // quic returns the options of QUIC, and what knocks from its sockets. There is none if the caller may bring sockets of its own.

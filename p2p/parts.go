@@ -22,7 +22,7 @@ import (
 )
 
 // assemble makes a node and its parts, and hands each part what it needs. A part knows only parts that are made before it.
-func assemble(o Options, me identity) (*Node, error) {
+func assemble(o Options, links int, me identity) (*Node, error) {
 	announced, err := parseAnnounce(o.Announce)
 	if err != nil {
 		return nil, err
@@ -64,9 +64,9 @@ func assemble(o Options, me identity) (*Node, error) {
 	}
 	n.gate.connsTo = n.host.Network().ConnsToPeer
 	n.dialer, err = dial.New(dial.Options{
-		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
-		Unreachable: events.unreachable, MayProbe: n.gate.mayProbe, Rush: n.rush.lasts,
-		Members: func() int { return len(replica.Rights().Members()) },
+		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Links: links,
+		Log: log, Unreachable: events.unreachable, MayProbe: n.gate.mayProbe, Rush: n.rush.lasts,
+		Members: func() int { return countMembers(replica.Rights()) },
 	})
 	if err != nil {
 		_ = n.host.Close()
@@ -95,6 +95,7 @@ func assemble(o Options, me identity) (*Node, error) {
 		exchanging: make(limits.Semaphore, 1)}
 	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
 		host: n.host, replica: replica, until: map[record.PublicKey]time.Time{}}
+	n.spares = &spares{self: me.id, sessions: sessions, dialer: n.dialer, book: book, isPartial: n.onDemand.isPartial, closePeer: n.closePeer}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
 		book: book, onDemand: n.onDemand, departures: n.departures, life: life, meter: n.meter, replica: replica}
 	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, loaded: n.isLoaded, querier: n.querier,

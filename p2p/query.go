@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -72,7 +73,8 @@ type answerer struct {
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
 // type. A question that fails just after the peer has connected is repeated: it may have gone into a twin that the peer refused.
-// So is one whose relay has gone since the last search. A member that has left questions unanswered gets a rest first.
+// So is one whose relay has gone since the last search, or whose connection has just been given up as spare. A member that has left
+// questions unanswered gets a rest first.
 func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) ([]byte, error) {
 	if !q.slow.awaitTurn(ctx, s) {
 		return nil, errNoAnswer
@@ -102,6 +104,13 @@ func (q *querier) askAndRepeat(ctx context.Context, s *session, proto protocol.I
 		}
 		return q.askOnce(ctx, other, proto, question, payload)
 	}
+	if !isAnswer(err) && question != codec.FrameNear && s.neighbour().witness() != "" && pause.For(ctx, twinWait) {
+		other, err := q.reach(ctx, s.key)
+		if err != nil {
+			return nil, err
+		}
+		return q.askOnce(ctx, other, proto, question, payload)
+	}
 	young := s.over == nil && time.Since(s.since) < limits.Dead
 	if isAnswer(err) || !young || !pause.For(ctx, twinWait) || !q.sessions.hasMember(s.key) {
 		return answer, err
@@ -113,6 +122,9 @@ func (q *querier) askAndRepeat(ctx context.Context, s *session, proto protocol.I
 const twinWait = 100 * time.Millisecond
 
 func (q *querier) askOnce(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) (answer []byte, err error) {
+	if slices.Contains(uses, question) {
+		s.use()
+	}
 	underWay := q.meter.of(s.id).Questions
 	if proto == protoRelay {
 		underWay = q.meter.of(s.id).Relayed

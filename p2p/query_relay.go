@@ -63,9 +63,11 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 		asker, asked := f.Raw(), out.Raw()
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
 		ended := make(chan error, 2)
-		join := func(to, from net.Conn) {
-			_, err := io.Copy(to, countingReader{from, func(bytes int) {
+		join := func(into, from net.Conn) {
+			_, err := io.Copy(into, countingReader{from, func(bytes int) {
 				idle.Reset(limits.Queued)
+				s.use()
+				to.use()
 				q.meter.throttle(ctx, s, bytes)
 			}})
 			ended <- err

@@ -104,6 +104,27 @@ func (t *relayedTable) noteDisconnected(s *session) {
 	t.cutBehind(s.key)
 }
 
+// noteParted takes a session that has ended by agreement. The members that were behind it still are, and it is behind the witness.
+func (t *relayedTable) noteParted(s, witness *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.ended.Store(true)
+	for _, c := range t.contacts {
+		if c.lasts() && c.relay.neighbour() == s {
+			c.relay = behind(witness, c.relay)
+			t.contacts[s.key] = &relayedContact{last: time.Now(), relay: witness}
+		}
+	}
+}
+
+// behind returns a route with one more relay in front.
+func behind(first, route *session) *session {
+	if route.over != nil {
+		first = behind(first, route.over)
+	}
+	return newRoute(route.key, first)
+}
+
 // cutBehind ends the contacts that depend on a relay. The caller holds mu.
 func (t *relayedTable) cutBehind(relay record.PublicKey) {
 	for _, c := range t.contacts {

@@ -170,5 +170,5 @@ func (n *Node) Connected(k record.PublicKey) bool { return n.sessions.hasMember(
 // Sparse reports whether the network is too large for connections to all members. Then a member that is not connected may well run,
 // and a connection may end only because it was idle.
 func (n *Node) Sparse() bool {
-	return n.life.hasBegun() && len(n.replica.Rights().Members())-1 > n.connections
+	return n.life.hasBegun() && n.onDemand.isPartial()
 }

@@ -46,6 +46,9 @@ var signs = []byte{
 func (m *meter) takeFrame(ctx context.Context, s *session) func(kind byte, payload []byte) ([]byte, error) {
 	return func(kind byte, payload []byte) ([]byte, error) {
 		s.touch()
+		if slices.Contains(uses, kind) {
+			s.use()
+		}
 		if kind != codec.FrameArriving { // it says that a frame is not complete
 			s.line.Completed()
 		}

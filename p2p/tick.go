@@ -47,6 +47,9 @@ func (n *Node) tickLoop(ctx context.Context) {
 			nextLook = now.Add(syncEvery)
 			reportDoubles(n.runs.doubles(now))
 			n.reconcile(ctx)
+			if !n.isLoaded() {
+				n.spares.look(now)
+			}
 			n.listenAgain()
 			n.addrs.announce()
 			for k := range n.relayed.all() {

@@ -47,14 +47,14 @@ type onDemand struct {
 // applies reports whether this host leaves members out, and has room for them. One with few connections dials all that it can anyway.
 func (od *onDemand) applies() bool {
 	connected := len(od.sessions.sorted())
-	if connected < neighbours || connected >= dialsUpTo*od.connections {
+	if connected < defaultLinks || connected >= dialsUpTo*od.connections {
 		return false
 	}
 	return od.isPartial() && !od.rush.lasts()
 }
 
 // isPartial reports whether the network has too many members to dial them all.
-func (od *onDemand) isPartial() bool { return len(od.replica.Rights().Members())-1 > od.connections }
+func (od *onDemand) isPartial() bool { return countMembers(od.replica.Rights())-1 > od.connections }
 
 // isUndialled reports whether a member is not connected although nothing is known to be in the way.
 func (od *onDemand) isUndialled(k record.PublicKey) bool {
@@ -147,7 +147,7 @@ func (od *onDemand) leftOut() []record.PublicKey {
 
 // undialled returns those, and the members whose turn has not come yet. In a small network all are dialled at once.
 func (od *onDemand) undialled() []record.PublicKey {
-	if len(od.sessions.sorted()) == 0 || len(od.replica.Rights().Members()) <= rushAbove {
+	if len(od.sessions.sorted()) == 0 || countMembers(od.replica.Rights()) <= rushAbove {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(od.replica.Rights().Members()), func(k record.PublicKey) bool { return !od.isUndialled(k) })
@@ -184,9 +184,27 @@ func (od *onDemand) connectAll(ctx context.Context, members []record.PublicKey) 
 		all.Go(func() { od.connect(ctx, k) })
 	}
 	all.Wait()
+	for before := -1; slices.ContainsFunc(members, od.isShakingHands); { // a busy host needs longer for hundreds
+		connected := len(od.sessions.sorted())
+		if connected <= before || !od.awaitHandshakes(ctx, members) {
+			return
+		}
+		before = connected
+	}
 }
 
-// DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for up to two seconds.
+// awaitHandshakes waits up to demandWait while isShakingHands holds for one of some members. It returns false if ctx ends first.
+func (od *onDemand) awaitHandshakes(ctx context.Context, members []record.PublicKey) bool {
+	for end := time.Now().Add(demandWait); time.Now().Before(end) && slices.ContainsFunc(members, od.isShakingHands); {
+		if !pause.For(ctx, patiencePoll) {
+			return false
+		}
+	}
+	return true
+}
+
+// DialRest connects to the members that this host has not dialled, because the network is large or busy. It blocks for two seconds at most,
+// or while more and more connections come about.
 func (n *Node) DialRest(ctx context.Context) { n.onDemand.connectAll(ctx, n.onDemand.undialled()) }
 
 // Undialled returns the members that run although they were not connected: they are now, or relays lead to them. If a likely relay

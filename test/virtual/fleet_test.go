@@ -109,7 +109,10 @@ func processor() time.Duration {
 // connect waits until all agents have the connections that they should have, and are equal.
 func (f *fleet) connect() time.Duration {
 	f.t.Helper()
-	all := min(len(f.agents)-1, 64)
+	all := len(f.agents) - 1
+	if all > 64 {
+		all = 6 // its links
+	}
 	took, left := within(2*time.Minute, func() string {
 		for _, a := range f.agents {
 			if c := a.Connected(); c < all {

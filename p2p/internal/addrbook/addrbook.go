@@ -42,6 +42,7 @@ type Book struct {
 	peers map[peer.ID]Record
 	held  map[string]peer.ID // whose record these bytes are: all neighbours send the same ones, and to verify them takes long
 	met   uint64             // the highest Record.Met
+	with  int                // peers at the last call of Meet
 	dirty bool
 }
 
@@ -52,6 +53,8 @@ type Record struct {
 	Met    uint64 // higher for a peer that was connected more recently
 	// ReachedAt is the IP address that the peer had in a connection with this host; empty: there was none.
 	ReachedAt string
+	// Witness is set if the last connection with the peer was given up by agreement, because both sides were connected to this member.
+	Witness peer.ID
 	// FollowsHandovers is set if the record was signed by a release that can follow a handover of the admin keys.
 	FollowsHandovers bool
 
@@ -65,6 +68,7 @@ func (r Record) Time() time.Time { return time.Unix(0, int64(r.seq)) }
 type bookFile struct {
 	Records [][]byte          `json:"records"`
 	Reached map[string]string `json:"reached,omitempty"` // Record.ReachedAt, by peer ID
+	Witness map[string]string `json:"witness,omitempty"` // Record.Witness, by peer ID
 }
 
 // Open reads the file, or keeps the book in memory if the name is empty. It always returns a usable Book: if the file is missing or
@@ -95,6 +99,7 @@ func Open(file string) (*Book, error) {
 	}
 	for id, r := range b.peers {
 		r.ReachedAt = f.Reached[id.String()]
+		r.Witness, _ = peer.Decode(f.Witness[id.String()]) // without one, the peer is dialled again
 		b.peers[id] = r
 	}
 	b.dirty = false
@@ -148,13 +153,14 @@ func (b *Book) Keep(id peer.ID, r Record) (isNew bool) {
 	}
 	r.Met = old.Met
 	r.ReachedAt = old.ReachedAt
+	r.Witness = old.Witness
 	delete(b.held, string(old.Signed))
 	b.peers[id], b.held[string(r.Signed)] = r, id
 	b.dirty = true
 	return true
 }
 
-// Meet notes that these peers are connected now. It changes nothing if they were the last ones to be connected anyway.
+// Meet notes that these peers are connected now. It changes nothing if they were all connected at the last call, and no others.
 func (b *Book) Meet(ids []peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,7 +168,9 @@ func (b *Book) Meet(ids []peer.ID) {
 		r, known := b.peers[id]
 		return known && (r.Met == 0 || r.Met < b.met)
 	}
-	if !slices.ContainsFunc(ids, isNew) {
+	oneHasGone := len(ids) < b.with
+	b.with = len(ids)
+	if !oneHasGone && !slices.ContainsFunc(ids, isNew) {
 		return
 	}
 	b.met++
@@ -282,10 +290,13 @@ func (b *Book) Save() error {
 		return nil
 	}
 	b.dirty = false
-	f := bookFile{Records: make([][]byte, 0, len(b.peers)), Reached: map[string]string{}}
+	f := bookFile{Records: make([][]byte, 0, len(b.peers)), Reached: map[string]string{}, Witness: map[string]string{}}
 	for id, r := range b.peers {
 		if r.ReachedAt != "" {
 			f.Reached[id.String()] = r.ReachedAt
+		}
+		if r.Witness != "" {
+			f.Witness[id.String()] = r.Witness.String()
 		}
 	}
 	for _, r := range slices.SortedFunc(maps.Values(b.peers), func(x, y Record) int { return cmp.Compare(y.Met, x.Met) }) {

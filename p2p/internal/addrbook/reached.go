@@ -22,6 +22,17 @@ func (b *Book) NoteConnection(id peer.ID, remote ma.Multiaddr) {
 	b.dirty = true
 }
 
+// SetWitness sets Record.Witness of a peer.
+func (b *Book) SetWitness(id, witness peer.ID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if r, known := b.peers[id]; known && r.Witness != witness {
+		r.Witness = witness
+		b.peers[id] = r
+		b.dirty = true
+	}
+}
+
 // Proven reports whether a connection with the peer has used an address of the record. A name counts for any address.
 func (r Record) Proven() bool {
 	return r.ReachedAt != "" && slices.ContainsFunc(r.Addrs, func(a ma.Multiaddr) bool {

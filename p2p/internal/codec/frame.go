@@ -46,6 +46,8 @@ const (
 	FrameRuns     byte = 62 // a RunsQuestion
 	FrameOtherRun byte = 63 // an answer to it
 	FrameFew      byte = 64 // a Few, after each change
+	FrameSpare    byte = 65 // offers to end the connection, with the keys of the members that the sender stays connected to
+	FrameBye      byte = 66 // agrees to that, with one of these keys
 
 	FrameVector  byte = 20 // sync streams
 	FramePull    byte = 21

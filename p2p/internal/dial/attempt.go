@@ -119,7 +119,7 @@ func (d *Dialer) Connect(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) 
 	for _, c := range d.o.Host.Network().ConnsToPeer(id) {
 		isNew := c.Stat().Direction == network.DirOutbound && c.Stat().Opened.After(began)
 		if waited, known := nethost.Waited(c, time.Since(began)); isNew && known {
-			d.pace.note(waited, time.Now())
+			d.took.note(waited, time.Now())
 		}
 	}
 	d.preferTCP(ctx, id, addrs)

@@ -1,12 +1,13 @@
-// Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
-// full jitter. plan.go decides whom to dial and when, pace.go and lanes.go how fast, outage.go by which transports, and attempt.go makes
-// one attempt, with knock.go if the peer seems to be off. unproven.go makes attempts rare that have never succeeded.
+// Package dial keeps a host connected. It dials forever and with full jitter, by one policy, which docs/design-network.md states as a table.
+// wanted.go says whom to dial, pace.go how fast, and outage.go by which transports; plan.go joins them and keeps the back-off of each peer.
+// attempt.go makes one attempt, with knock.go if the peer seems to be off. unproven.go makes attempts rare that have never succeeded.
 //
 // The goroutines are Run and one for each attempt. Run, Connect, ConnectAt, FindPeer and Resolve block on the network; nothing else does.
 //
-// In a large network a host prefers a random 64 members, and fills the places of those that do not answer with others, first the
-// ones that were connected last. It keeps trying the preferred ones. Retired hosts are not dialled here: admission.absentLoop of
-// package p2p looks for them.
+// A network is *partial* if it has too many members to dial them all. A host then dials a few *links*, which its key selects, and
+// *stand-ins* while it has fewer connections than that: most members may be dead, as invited hosts are for weeks after their end. In any
+// network it dials its *lost* members, whose last connection was not given up by agreement. Retired hosts are not dialled here:
+// admission.absentLoop of package p2p looks for them.
 //
 // TCP is dialled first, and QUIC where TCP does not pass. A host that accepts a connection may be busy: it has 15
 // seconds for the handshake. The lookup of a name has 30 seconds of its own.
@@ -40,6 +41,7 @@ const (
 	listEvery   = 10 * time.Second // the members, also without Wake
 	maxFailures = 4096             // peers whose last error is kept
 	sameOutage  = time.Minute      // between the first failures of two peers
+	staleAfter  = time.Minute      // the failure of a member that is not dialled any more
 )
 
 // Gate says whom the host may dial.
@@ -61,7 +63,8 @@ type Options struct {
 	Knocker     *nethost.Knocker // of the host; nil: every attempt dials QUIC
 	Gate        Gate
 	Book        *addrbook.Book
-	Connections int // members to stay connected to
+	Connections int // with up to so many other members, all are dialled
+	Links       int // members to stay connected to if there are more
 	Log         *slog.Logger
 	// Members returns how many members there are. A new host knows that before it has their addresses.
 	Members func() int
@@ -80,9 +83,10 @@ type Dialer struct {
 	o      Options
 	secret [32]byte // for rank
 	wake   pause.Signal
-	pace   pace
+	took   stopwatch
 
 	mu       sync.Mutex
+	links    map[peer.ID]bool          // of the plan
 	needed   map[peer.ID]int           // peers that callers wait for, and how many do
 	failures map[peer.ID]failure       // why peers could not be reached
 	leftQUIC map[peer.ID]*rate.Limiter // see mayLeaveQUIC
@@ -106,7 +110,7 @@ func New(o Options) (*Dialer, error) {
 		Lookup: net.DefaultResolver.LookupIP,
 		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
 		needed: map[peer.ID]int{}, failures: map[peer.ID]failure{}, leftQUIC: map[peer.ID]*rate.Limiter{}, own: map[string]bool{},
-		outcomes: map[string]string{},
+		outcomes: map[string]string{}, links: map[peer.ID]bool{},
 	}, nil
 }
 
@@ -114,12 +118,14 @@ func New(o Options) (*Dialer, error) {
 func (d *Dialer) Wake() { d.wake.Notify() }
 
 // Busy reports whether the network is large, and new connections take long at present.
-func (d *Dialer) Busy() bool { return d.pace.load(time.Now()).busy && d.o.Members() > pacedAbove }
+func (d *Dialer) Busy() bool {
+	return d.took.load(false, time.Now()).busy && d.o.Members() > pacedAbove
+}
 
 // Run dials the peers that should be connected and are not, until ctx ends.
 func (d *Dialer) Run(ctx context.Context) {
-	p := newPlan(d.o.Connections, d.o.Gate.RefusingSince)
-	d.pace.note(idleTakes, time.Now())
+	p := newPlan(d.o.Connections, d.o.Links, d.o.Gate.RefusingSince)
+	d.took.note(idleTakes, time.Now())
 	results := make(chan result)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -139,6 +145,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.list(p)
 		case <-tick.C:
 			d.list(p)
+			d.forgetStale(p)
 		case <-time.After(next):
 		}
 		if d.o.Gate.Paused() {
@@ -149,20 +156,17 @@ func (d *Dialer) Run(ctx context.Context) {
 		if len(bootstrap) > 0 && !d.o.MayProbe() {
 			bootstrap = slices.DeleteFunc(bootstrap, func(t peeraddr.Target) bool { return t.ID == "" })
 		}
-		p.rush = d.o.Rush()
-		if p.rush {
-			d.pace.noteRush(time.Now())
+		connected := d.connected()
+		select {
+		case <-d.wake: // the plan may not know yet why a connection has ended
+			d.list(p)
+		default:
 		}
-		p.load = d.pace.load(time.Now())
+		p.load = d.took.load(d.o.Rush(), time.Now())
 		p.others = d.o.Members() - 1
 		var due []attempt
-		connected := d.connected()
 		due, next = p.begin(bootstrap, connected, time.Now())
-		if next == lookEvery && p.isCalm(len(connected)) {
-			next = listEvery
-		} else {
-			next = min(next, pause.ToBeat(lookEvery))
-		}
+		next = min(next, pause.ToBeat(lookEvery))
 		for _, a := range due {
 			running.Go(func() {
 				select {
@@ -184,10 +188,12 @@ func (d *Dialer) list(p *plan) {
 	for id, r := range d.o.Book.All() {
 		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {
 			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0,
-				younger: r.Time().After(own.Time()), proof: proofOf(r)})
+				witness: r.Witness, younger: r.Time().After(own.Time()), proof: proofOf(r)})
 		}
 	}
+	p.others = d.o.Members() - 1
 	p.setMembers(members)
+	d.noteLinks(p)
 }
 
 func proofOf(r addrbook.Record) proof {
@@ -256,6 +262,16 @@ func (d *Dialer) forgetOutage(id peer.ID) {
 	}
 }
 
+// forgetStale forgets the failures of members that the plan has stopped dialling. One that returns would not dial this host either.
+func (d *Dialer) forgetStale(p *plan) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.failures, func(id peer.ID, _ failure) bool {
+		st := p.states[string(id)]
+		return p.isPartial() && st != nil && time.Since(st.wanted) > staleAfter
+	})
+}
+
 // BootstrapIsSelf reports whether all bootstrap addresses have turned out to lead to this host and no other.
 func (d *Dialer) BootstrapIsSelf() bool {
 	targets := d.o.Gate.Bootstrap()
@@ -308,6 +324,13 @@ func (d *Dialer) Failure(id peer.ID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.failures[id].cause
+}
+
+// Needs reports whether a caller of Need waits for a member.
+func (d *Dialer) Needs(id peer.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.needed[id] > 0
 }
 
 // Need has a member dialled until release is called, even if there are too many members to dial them all.

@@ -1,151 +1,175 @@
 package dial
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
 
-// Six signals mean "overloaded". They were tuned together, with a hundred agents on two cores. "Took" is the moving average of the time
-// that new connections need beyond their round trips, and a large network has more than pacedAbove members.
-//
-//	signal           is set                               effect
-//	rush             while members are being added, and   a connected host begins an attempt every gapInRush, and
-//	(p2p/rush.go)    8 have new addresses                 leaves further bootstrap hosts alone; hints, records, roll call
-//	                                                      and spokes wait, but see rollCall.askSome
-//	busy             while took >= busyFrom               in a large network, a connected host leaves untried bootstrap hosts
-//	                                                      alone, silent peers get more time, and roll call and spokes wait
-//	wasBusy          for busyFor after busy or rush       a large network stays paced; a host that has connsWhenBusy, and does
-//	                                                      not dial all members, adds one for each lane every busyGap
-//	slow             while took >= slowFrom               the first paced attempt at a peer leaves out QUIC
-//	crowded          if the last handshake of strangers   a new host asks one bootstrap host at a time, and waits for it
-//	(p2p.handshaker) needed a second to prove a key
-//	probesSuspended  while all bootstrap hosts are too    bootstrap addresses without a peer ID are not dialled; see
-//	(p2p.gater)      busy, or one sends the first sync    Options.MayProbe
+// turn says how an attempt that is due gets to begin.
+type turn int
 
 const (
-	pacedAbove = 24               // members
-	paceFor    = 15 * time.Second // after the last connection; while none comes about, as in a cut, attempts cost the others nothing
-	maxGap     = 10 * time.Second
-	slowFrom   = time.Second           // for a connection by TCP: then QUIC would soon join each attempt, and double its cost
-	idleTakes  = 20 * time.Millisecond // at most, for a connection between idle hosts
-	gapFactor  = 20                    // times what it takes beyond that
-	busyFrom   = 150 * time.Millisecond
-	busyFor    = 5 * time.Minute // see load.wasBusy
-
-	// With so many connections a host gets every write. It makes further ones with fewer attempts at once. In a rush it makes hardly any:
-	// while many hosts join, their first connections matter more.
-	connsForGossip = 3
-	atOnceAtFirst  = 4
-	atOnce         = 2
-	rushGap        = 12 * time.Second
+	atOnce   turn = iota // a bootstrap address, or a member that a caller waits for
+	lostLast             // see lostFew
+	queued               // all others
+	turns
 )
 
-// pace spaces the attempts of a large network by how long connections take at present. When many hosts start together, handshakes would
-// otherwise wait for each other until they time out, and be made again. Between idle hosts there is hardly a gap.
+const (
+	pacedAbove  = 24 // members
+	settledFrom = 10 // connections, or as many as the host wants links
+
+	// An attempt at a host that is off or silent takes up to 15 seconds. It gives up its place sooner.
+	stallAfter   = 2 * time.Second
+	stallSettled = 5 * time.Second
+	maxAttempts  = 64 // with or without a place
+
+	rushGap = 12 * time.Second
+)
+
+// limit says how fast the attempts of one turn begin.
+type limit struct {
+	places   int           // attempts at a time
+	placeFor time.Duration // then an attempt goes on without its place
+	gap      time.Duration // the least time between two
+}
+
+// limit returns the limit of a host with so many connections.
 //
-// The zero value is ready, and safe for concurrent use.
-type pace struct {
-	mu   sync.Mutex
-	took time.Duration // a moving average
-	at   time.Time     // of the last connection
-	busy time.Time     // when the average was last above busyFrom, or there was a rush
-}
-
-// load is what the last connections say about the network.
-type load struct {
-	gap     time.Duration // the least time between two attempts
-	slow    bool
-	busy    bool
-	wasBusy bool // within busyFor
-}
-
-// note takes the time that a new connection took, without the round trips of its line.
-func (p *pace) note(took time.Duration, now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now.Sub(p.at) < paceFor {
-		took = (took + p.took) / 2
+// A *settled* host gets every write, so further connections can wait. If it kept dialling all members that it misses, thousands of
+// handshakes would begin at the end of a cut, and hold up the sync for which one connection is enough.
+func (p *plan) limit(t turn, connected int) limit {
+	l := limit{places: 16, placeFor: stallAfter}
+	switch {
+	case p.isSettled(connected) && t == lostLast:
+		l = limit{places: 2, placeFor: stallSettled, gap: p.load.gap}
+	case p.isSettled(connected):
+		l = limit{places: 1, placeFor: stallSettled, gap: p.load.gap}
+	case p.isPaced(connected):
+		l = limit{places: 4, placeFor: stallAfter, gap: p.load.gap}
 	}
-	p.took = took
-	p.at = now
-	if took >= busyFrom {
-		p.busy = now
-	}
-}
-
-// noteRush counts the network as busy, and keeps the last figure fresh. A host makes hardly any connections in a rush, and must not
-// make them all at once after it.
-func (p *pace) noteRush(now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.at = now
-	p.busy = now
-}
-
-func (p *pace) load(now time.Time) load {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := load{wasBusy: now.Sub(p.busy) < busyFor}
-	if now.Sub(p.at) < paceFor {
-		l.gap = min(time.Millisecond+gapFactor*max(0, p.took-idleTakes), maxGap)
-		l.busy = p.took >= busyFrom
-		l.slow = p.took >= slowFrom
+	if p.load.rush && connected > 0 && t == queued { // the first connections of the new hosts matter more
+		l.gap = rushGap
+		if p.isPartial() { // so that all hosts together make no more handshakes than in a smaller network
+			l.gap *= time.Duration(connected * p.size() / p.connections)
+		}
 	}
 	return l
 }
 
+func (p *plan) isSettled(connected int) bool {
+	return p.size() > pacedAbove && connected >= min(settledFrom, p.wantedLinks())
+}
+
 // isPaced reports whether a host with so many connections begins its attempts one by one.
 func (p *plan) isPaced(connected int) bool {
-	loaded := p.gap > 0 || p.wasBusy && connected >= connsForGossip
-	return p.rush || loaded && p.size() > pacedAbove
+	return p.load.rush || p.isSettled(connected) || (p.size() > pacedAbove && p.load.gap > 0)
 }
 
-// gapInRush returns the time between two attempts in a rush. In a partial network it grows with the members, so that all hosts together
-// make no more handshakes than in a smaller one.
-func (p *plan) gapInRush(connected int) time.Duration {
-	if !p.isPartial() {
-		return rushGap
-	}
-	gap := rushGap
-	if connected >= connsForGossip {
-		gap = busyGap
-	}
-	return gap * time.Duration(p.size()) / time.Duration(p.connections)
-}
+func (p *plan) isBusy() bool { return p.load.busy && p.size() > pacedAbove }
 
-// isCalm reports whether the next attempt is far off, and none is under way or has failed. Each look goes through the members, so a calm
-// host looks less often.
-func (p *plan) isCalm(connected int) bool {
-	if connected == 0 || !p.isPartial() || p.laneGap(connected) < rushGap {
-		return false
+// admit returns those of the ready attempts of a turn that may begin now, and when to ask again.
+func (p *plan) admit(t turn, ready []attempt, connected int, now time.Time) (due []attempt, next time.Duration) {
+	if t == atOnce || len(ready) == 0 {
+		return ready, lookEvery
 	}
+	l := p.limit(t, connected)
+	free, running := l.places, 0
 	for _, st := range p.states {
-		if !st.began.IsZero() || st.fails > 0 {
-			return false
+		if st.began.IsZero() || st.turn != t {
+			continue
+		}
+		running++
+		if now.Sub(st.began) < l.placeFor {
+			free--
 		}
 	}
-	return true
+	free = min(free, maxAttempts-running, len(ready))
+	if free <= 0 {
+		return nil, lookEvery // or until one ends
+	}
+	slices.SortStableFunc(ready, func(a, b attempt) int { return a.state.queueOrder().Compare(b.state.queueOrder()) })
+	if t == lostLast { // only a success is followed by the gap: attempts into a cut cost the others nothing
+		if wait := l.gap - now.Sub(p.lastFound); wait > 0 {
+			return nil, wait
+		}
+		return ready[:free], lookEvery
+	}
+	if l.gap == 0 {
+		return ready[:free], lookEvery
+	}
+	if p.load.rush && p.isPartial() && connected > 0 && p.lastQueued.IsZero() { // the others would refuse this new host yet
+		p.lastQueued = now
+	}
+	if wait := l.gap - now.Sub(p.lastQueued); wait > 0 {
+		return nil, wait
+	}
+	p.lastQueued = now
+	return ready[:1], l.gap
 }
 
-// untilNextAttempt returns how long an attempt has to wait in a large network, of which so many hosts are connected.
-func (p *plan) untilNextAttempt(connected int, now time.Time) time.Duration {
-	gap, places := p.gap, atOnceAtFirst
-	if connected >= connsForGossip {
-		places = atOnce
+// queueOrder orders the attempts that are due. First attempts go first, and keep their random order: if the member that is known longest
+// went first, all hosts would dial the same.
+func (st *state) queueOrder() time.Time {
+	if st.last.IsZero() {
+		return time.Time{}
 	}
-	if p.rush && connected > 0 {
-		gap = p.gapInRush(connected)
-		if p.isPartial() && p.lastPaced.IsZero() { // the others have not heard of this host yet, and would refuse it
-			p.lastPaced = now
-		}
+	return st.next
+}
+
+func (st *state) stalled(now time.Time) bool {
+	return !st.began.IsZero() && now.Sub(st.began) >= stallAfter
+}
+
+// load says how much the network has to do.
+type load struct {
+	rush bool          // see Options.Rush
+	gap  time.Duration // see stopwatch
+	busy bool          // handshakes take busyFrom or longer
+}
+
+const (
+	idleTakes = 20 * time.Millisecond // at most, for a connection between idle hosts
+	gapFactor = 20                    // times what it takes beyond that
+	maxGap    = 10 * time.Second
+	busyFrom  = 150 * time.Millisecond
+	paceFor   = 15 * time.Second // after the last connection; while none comes about, as in a cut, attempts cost the others nothing
+)
+
+// stopwatch derives the gap between attempts from how long connections take at present. When many hosts start together, handshakes would
+// otherwise wait for each other until they time out, and be made again. Between idle hosts there is hardly a gap.
+//
+// The zero value is ready, and safe for concurrent use.
+type stopwatch struct {
+	mu   sync.Mutex
+	took time.Duration // a moving average
+	at   time.Time     // of the last connection
+}
+
+// note takes the time that a new connection took, without the round trips of its line.
+func (w *stopwatch) note(took time.Duration, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now.Sub(w.at) < paceFor {
+		took = (took + w.took) / 2
 	}
-	for _, st := range p.states {
-		if !st.began.IsZero() && !st.stalled(now) && !st.seemsOff(now) {
-			places--
-		}
+	w.took = took
+	w.at = now
+}
+
+// load returns the load. A rush keeps the last figure fresh: a host makes hardly any connections then, and must not make them all at once
+// after it.
+func (w *stopwatch) load(rush bool, now time.Time) load {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if rush {
+		w.at = now
 	}
-	if places <= 0 {
-		return lookEvery // or until one ends
+	l := load{rush: rush}
+	if now.Sub(w.at) < paceFor {
+		l.gap = min(time.Millisecond+gapFactor*max(0, w.took-idleTakes), maxGap)
+		l.busy = w.took >= busyFrom
 	}
-	return gap - now.Sub(p.lastPaced)
+	return l
 }

@@ -14,6 +14,7 @@ import (
 
 const (
 	connections = 64
+	links       = 6
 	step        = 100 * time.Millisecond
 	silentFor   = 15 * time.Second // an attempt at a dead member
 )
@@ -26,13 +27,14 @@ type world struct {
 	slow      bool // the dead ones take connections
 	connected map[peer.ID]bool
 	now       time.Time
+	tick      time.Duration
 	running   []attempt
 	attempts  int
 }
 
 func newWorld(members int) *world {
-	w := &world{live: map[peer.ID]bool{}, connected: map[peer.ID]bool{}, now: time.Unix(1e9, 0)}
-	w.plan = newPlan(connections, func(peer.ID) time.Time { return time.Time{} })
+	w := &world{live: map[peer.ID]bool{}, connected: map[peer.ID]bool{}, now: time.Unix(1e9, 0), tick: step}
+	w.plan = newPlan(connections, links, func(peer.ID) time.Time { return time.Time{} })
 	addrs := []ma.Multiaddr{ma.StringCast("/ip4/192.0.2.1/tcp/7424")}
 	for i := range members {
 		w.members = append(w.members, member{id: peer.ID(fmt.Sprint(i)), addrs: addrs, rank: [sha256.Size]byte{byte(i >> 8), byte(i)}})
@@ -48,7 +50,7 @@ func (w *world) revive(members []member) {
 
 func (w *world) run(d time.Duration) {
 	w.plan.setMembers(slices.Clone(w.members))
-	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(step) {
+	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(w.tick) {
 		w.running = slices.DeleteFunc(w.running, func(a attempt) (ended bool) {
 			switch {
 			case w.live[a.ID]:
@@ -68,7 +70,7 @@ func (w *world) run(d time.Duration) {
 }
 
 func TestLargeNetworkIsDialledInPart(t *testing.T) {
-	for members, want := range map[int]int{9: 9, 300: connections} {
+	for members, want := range map[int]int{9: 9, connections: connections, connections + 1: links, 300: links} {
 		w := newWorld(members)
 		w.revive(w.members)
 		w.run(time.Minute)
@@ -94,13 +96,13 @@ func TestLiveMembersReplaceDeadOnes(t *testing.T) {
 	w := newWorld(300)
 	w.revive(w.members[150:])
 	w.run(2 * time.Minute)
-	if len(w.connected) != connections {
-		t.Fatalf("%d connections, want %d", len(w.connected), connections)
+	if len(w.connected) != links {
+		t.Fatalf("%d connections, want %d", len(w.connected), links)
 	}
 	w.revive(w.members[:1])
-	w.run(connections * silentFor) // each in turn
+	w.run(links * silentFor) // each in turn
 	if !w.connected[w.members[0].id] {
-		t.Error("a preferred member is not dialled while there are enough connections: two sites would stay apart")
+		t.Error("a link is not dialled while there are enough connections: two sites would stay apart")
 	}
 }
 
@@ -115,8 +117,8 @@ func TestLastNeighbourIsFoundAmongManyDead(t *testing.T) {
 }
 
 func TestSilentAddressesHoldUpNobody(t *testing.T) {
-	w := newWorld(2*maxFresh + 1)
-	w.revive(w.members[2*maxFresh:])
+	w := newWorld(33)
+	w.revive(w.members[32:])
 	w.run(2*stallAfter + time.Second)
 	if len(w.connected) != 1 {
 		t.Error("the live member waits until attempts at silent ones have ended")
@@ -127,9 +129,9 @@ func TestEveryMemberIsTriedInTheEnd(t *testing.T) {
 	w := newWorld(300)
 	w.run(3 * time.Minute)
 	w.revive(w.members[299:])
-	w.run(fallbackMax + time.Minute)
+	w.run(restMost + time.Minute)
 	if len(w.connected) != 1 {
-		t.Error("the last fallback member is not tried again")
+		t.Error("the last stand-in is not tried again")
 	}
 }
 
@@ -139,7 +141,7 @@ func TestNeededMemberIsDialled(t *testing.T) {
 	w.run(connections * step)
 	w.members[299].needed = true
 	w.run(time.Second)
-	if !w.connected[w.members[299].id] || len(w.connected) != connections+1 {
+	if !w.connected[w.members[299].id] || len(w.connected) != links+1 {
 		t.Errorf("%d connections; to the needed member: %t", len(w.connected), w.connected[w.members[299].id])
 	}
 }
@@ -185,11 +187,11 @@ func TestRefusedHostWaitsForATenthOfTheTime(t *testing.T) {
 }
 
 func TestNewMemberGetsTimeToDialFirst(t *testing.T) {
-	w := newWorld(connsForLanes + 1)
+	w := newWorld(settledFrom + 1)
 	w.revive(w.members)
-	newest := w.members[connsForLanes]
+	newest := w.members[settledFrom]
 	newest.younger = true
-	w.members = w.members[:connsForLanes]
+	w.members = w.members[:settledFrom]
 	w.run(time.Second)
 	w.members = append(w.members, newest)
 	w.run(newMemberFirst - time.Second)
@@ -207,14 +209,14 @@ func TestSlowHandshakesMeanFewerAttempts(t *testing.T) {
 	w.revive(w.members)
 	w.connected[w.members[0].id] = true
 	w.members[connections-1].needed = true
-	var p pace
+	var p stopwatch
 	p.note(time.Second/2, w.now)
-	w.plan.load = p.load(w.now)
+	w.plan.load = p.load(false, w.now)
 	w.run(10 * time.Second)
 	if w.attempts > 10 || !w.connected[w.members[connections-1].id] {
 		t.Errorf("%d attempts; the needed member is connected: %t", w.attempts, w.connected[w.members[connections-1].id])
 	}
-	w.plan.load = p.load(w.now.Add(paceFor))
+	w.plan.load = p.load(false, w.now.Add(paceFor))
 	w.run(connections * step)
 	if len(w.connected) != connections {
 		t.Errorf("%d connections after the busy time", len(w.connected))
@@ -225,12 +227,12 @@ func TestFurtherConnectionsWaitForTheEndOfARush(t *testing.T) {
 	w := newWorld(connections)
 	w.revive(w.members)
 	w.connected[w.members[0].id] = true
-	w.plan.rush = true
+	w.plan.load.rush = true
 	w.run(rushGap - time.Second)
 	if w.attempts != 1 {
 		t.Errorf("%d attempts in a rush", w.attempts)
 	}
-	w.plan.rush = false
+	w.plan.load.rush = false
 	w.run(connections * step)
 	if len(w.connected) != connections {
 		t.Errorf("%d connections after it", len(w.connected))

@@ -32,11 +32,9 @@ func (p *plan) restsUnproven(m member) bool {
 
 // countUnproven returns for how many members restsUnproven holds.
 func (p *plan) countUnproven() (count int) {
-	for _, members := range [][]member{p.always, p.fallback} {
-		for _, m := range members {
-			if p.restsUnproven(m) {
-				count++
-			}
+	for _, m := range p.members {
+		if p.restsUnproven(m) {
+			count++
 		}
 	}
 	return count
@@ -51,7 +49,7 @@ func unprovenRest(m member, st *state, among int, cutOff bool) time.Duration {
 		rest = min(rest, unprovenLeast)
 	}
 	if cutOff && m.proof == neverMet {
-		rest = min(rest, time.Duration(among)*redialMax, fallbackMax)
+		rest = min(rest, time.Duration(among)*redialMax, restMost)
 	}
 	return rest
 }

@@ -19,7 +19,7 @@ func TestG11_CutOfALargeNetworkEndsWithFewHandshakes(t *testing.T) {
 		}
 	}
 	w.run(5 * time.Minute)
-	if n := len(w.running); n == 0 || n > 4 {
+	if n := len(w.running); n == 0 || n > 7 {
 		t.Errorf("%d attempts are open when the cut ends", n)
 	}
 	w.revive(w.members)
@@ -50,33 +50,87 @@ func TestG11_GatewayIsFoundAmongUnreachableMembers(t *testing.T) {
 func TestDeadMembersDoNotHoldUpANewOne(t *testing.T) {
 	w := newWorld(connections)
 	all, newest := w.members, w.members[connections-1]
-	w.revive(all[:connsForLanes])
+	w.revive(all[:settledFrom])
 	w.members = all[:connections-1]
 	w.run(5 * time.Minute)
 	w.members = all
 	w.live[newest.id] = true
-	w.run(time.Second)
+	w.run(stallSettled + time.Second)
 	if !w.connected[newest.id] {
 		t.Error("it is not connected")
 	}
 }
 
-func TestBusyNetworkPutsOffConnectionsOnlyIfItIsPartial(t *testing.T) {
-	for members, putsOff := range map[int]bool{connections: false, 100: true} {
-		w := newWorld(members)
-		w.revive(w.members)
-		var p pace
-		p.note(busyFrom, w.now)
-		w.plan.load = p.load(w.now.Add(paceFor))
-		w.run(2 * busyGap)
-		if n := len(w.connected); n <= connsWhenBusy || (n < connections/2) != putsOff {
-			t.Errorf("%d members: %d connections", members, n)
+// settledWorld is a partial network in which the host has its links, and no other member answers.
+func settledWorld() *world {
+	w := newWorld(250)
+	w.revive(w.members[:links])
+	w.run(time.Second)
+	w.attempts = 0
+	return w
+}
+
+func TestG11_LostGatewayIsDialledForAnHour(t *testing.T) {
+	w := settledWorld()
+	for i := range w.members[links:] { // most were connected once, and are dead
+		w.members[links+i].met = 1
+	}
+	gateway := &w.members[200]
+	gateway.met = 2
+	w.tick = time.Second
+	w.run(time.Hour)
+	w.tick = step
+	w.live[gateway.id] = true
+	w.run(7 * time.Second)
+	if !w.connected[gateway.id] {
+		t.Error("it is not connected")
+	}
+}
+
+func TestG11_MemberIsDialledAgainWhenItsWitnessIsGone(t *testing.T) {
+	for name, lose := range map[string]func(w *world){
+		"it does not answer": func(w *world) { delete(w.live, w.members[0].id) },
+		"it is no member":    func(w *world) { w.members = w.members[1:] },
+	} {
+		w := settledWorld()
+		witness, parted := w.members[0].id, w.members[200].id
+		w.members[200].met, w.members[200].witness = 1, witness
+		w.live[parted] = true
+		w.run(time.Minute)
+		if w.attempts > 0 {
+			t.Fatal("a connection that was given up is made again")
 		}
-		w.plan.load = p.load(w.now.Add(busyFor))
-		w.run(10 * time.Second)
-		if len(w.connected) != connections {
-			t.Errorf("%d members: %d connections after the busy time", members, len(w.connected))
+		delete(w.connected, witness)
+		w.connected[w.members[100].id] = true // so that no stand-in is needed
+		lose(w)
+		w.run(silentFor + 2*time.Second)
+		if !w.connected[parted] {
+			t.Errorf("%s: not connected", name)
 		}
+	}
+}
+
+func TestMembersOfABookFileAreNotAllLost(t *testing.T) {
+	w := newWorld(250)
+	for i := range w.members {
+		w.members[i].met, w.members[i].proof = uint64(1+i), neverMet
+	}
+	w.revive(w.members)
+	w.run(time.Minute)
+	if len(w.connected) != links {
+		t.Errorf("%d connections", len(w.connected))
+	}
+}
+
+func TestFailureOfAMemberThatIsNoLongerDialledIsForgotten(t *testing.T) {
+	p := newWorld(0).plan
+	p.others = 250
+	p.state("link", time.Now(), 0)
+	p.state("asked once", time.Now().Add(-2*staleAfter), 0)
+	d := &Dialer{failures: map[peer.ID]failure{"link": {cause: "no answer"}, "asked once": {cause: "no answer"}}}
+	d.forgetStale(p)
+	if d.Failure("link") == "" || d.Failure("asked once") != "" {
+		t.Errorf("failures: %v", d.failures)
 	}
 }
 
