@@ -69,6 +69,20 @@ func TestIdleConnectionEndsAndIsNoDeparture(t *testing.T) {
 	})
 }
 
+// TestLateSearchTakesNoIdleMemberForOff: `--wait connected` would skip it, and succeed.
+func TestLateSearchTakesNoIdleMemberForOff(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		a, b, release := connectTwo(t, partialNetwork(t, 5))
+		release()
+		eventuallyIn(t, untilSpare, func() bool { return !a.node.Connected(b.self) }, "the connection ends")
+		var unfinished search
+		unfinished.late.Store(true)
+		if !a.node.querier.mayRun(t.Context(), b.self, &unfinished) {
+			t.Error("the member counts as off")
+		}
+	})
+}
+
 func TestConnectionStaysWhileItIsOfUse(t *testing.T) {
 	testslow.Mark(t)
 	for name, keep := range map[string]func(t *testing.T, a, b *agent, release func()){

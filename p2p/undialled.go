@@ -208,8 +208,8 @@ func (od *onDemand) awaitHandshakes(ctx context.Context, members []record.Public
 func (n *Node) DialRest(ctx context.Context) { n.onDemand.connectAll(ctx, n.onDemand.undialled()) }
 
 // Undialled returns the members that run although they were not connected: they are now, or relays lead to them. If a likely relay
-// does not say in time who is behind it, it also returns all members that this host has never been connected to. It takes at most a third
-// of the time that ctx has left.
+// does not say in time who is behind it, it also returns all members that this host has never been connected to, or whose connection
+// ended because it was idle. It takes at most a third of the time that ctx has left.
 func (n *Node) Undialled(ctx context.Context) []record.PublicKey {
 	members := n.onDemand.unconnected()
 	if len(members) == 0 {
@@ -255,5 +255,6 @@ func (q *querier) mayRun(ctx context.Context, member record.PublicKey, sr *searc
 		return answered
 	}
 	r, _ := q.book.Get(member.PeerID())
-	return sr.late.Load() && r.ReachedAt == ""
+	noSignOfAbsence := r.ReachedAt == "" || r.Witness != ""
+	return sr.late.Load() && noSignOfAbsence
 }
