@@ -42,7 +42,7 @@ The current value stays, so delete or replace a secret first. It needs an admin 
 
 Exit code 0 means that every host has confirmed. Otherwise it exits with 7 after --timeout
 (default 2m), and names each host with its reason. Those hosts still erase as soon as they can.`,
-		Example: `  # List the versions that would go
+		Example: `  # List the versions that would go; exits with 7 if there are any
   syncagent erase /secrets/db --dry-run
 
   # Erase them

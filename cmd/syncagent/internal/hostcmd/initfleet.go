@@ -209,7 +209,7 @@ func (p *fleetPlan) report(env *cli.Env, cfg *config.Config, policy *acl.File) {
 		env.Warn("first policy: %s", w)
 	}
 	env.Note("wrote %s for all hosts of network %s", cfg.File, cfg.Network)
-	env.Note("%s controls the network: keep it in a safe place, and off the hosts", cfg.AdminKeyFile())
+	env.Note("%s controls the network: keep it in a safe place, and off the hosts once they are set up", cfg.AdminKeyFile())
 	result := map[string]any{"file": cfg.File, "network": cfg.Network, "bootstrap": cfg.Bootstrap}
 	files := shell.Quote(cfg.File) + ", and the key of the host as identity.key,"
 	if i := p.invitation; p.secret != nil {

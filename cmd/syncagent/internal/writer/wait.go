@@ -23,7 +23,7 @@ const (
 
 // AddWaitFlags adds --wait and --for to a command.
 func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait for `HOSTS`: all, connected, a number or NAME,...; exit code 7 after --timeout (10s)")
+	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait for `HOSTS`: all, connected, a number or NAME,...; exit code 7 after --timeout (10s, more with --for triggered)")
 	cmd.Flags().StringVar(&o.Stage, "for", "", "`STAGE` to wait for: stored (default), mirrored (as files) or triggered (reloaded)")
 	cli.GroupFlags(cmd, "waiting", "wait", "for")
 	_ = cmd.RegisterFlagCompletionFunc("wait", env.Completer(func(ctx context.Context, _ []string) []string {
