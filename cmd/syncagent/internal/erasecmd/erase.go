@@ -104,7 +104,7 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 		return withRepeatHint(err, signs)
 	}
 	printResult(env, p, signs, hosts)
-	return conclude(env, hosts)
+	return conclude(env, p, hosts)
 }
 
 // checkBeforeSigning asks all hosts once about the new items, warns of what they say, and returns their answers.

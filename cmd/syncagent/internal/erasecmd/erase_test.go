@@ -89,7 +89,7 @@ func TestG16_HostMustConfirmEveryQuestion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = conclude(env, hosts)
+	err = conclude(env, &plan{}, hosts)
 	if api.CodeOf(err) != api.CodeReplicas || !strings.Contains(err.Error(), "1 of 3 hosts; these have not confirmed:\n  b: mirror\n  c: behind") {
 		t.Errorf("got %v", err)
 	}

@@ -138,9 +138,13 @@ func (p *plan) warnOfLiveValues(env *cli.Env) {
 			rollouts = append(rollouts, prefix)
 		}
 	}
-	if len(values) > 0 {
-		env.Warn("the current value stays at %s", cli.Some(values))
+	switch {
+	case len(values) == 1:
+		env.Warn("the current value stays at %s", values[0])
 		env.Hint("to erase it too, delete it with `syncagent rm %s`, and erase again", shell.Quote(values[0]))
+	case len(values) > 1: // a command for the first one could delete a file that has nothing to do with the secret
+		env.Warn("the current values stay at %s", cli.Some(values))
+		env.Hint("to erase one of them too, delete it with `syncagent rm PATH`, and erase again")
 	}
 	for _, prefix := range rollouts {
 		env.Warn("a copy stays in the rollout of %s", prefix)

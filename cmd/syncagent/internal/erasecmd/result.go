@@ -2,6 +2,7 @@ package erasecmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"syncagent/agent/api"
@@ -47,13 +48,13 @@ func printResult(env *cli.Env, p *plan, signed bool, hosts []*apiv1.ErasureHost)
 }
 
 // conclude says what an erasure does not reach, and fails unless all hosts have confirmed.
-func conclude(env *cli.Env, hosts []*apiv1.ErasureHost) error {
+func conclude(env *cli.Env, p *plan, hosts []*apiv1.ErasureHost) error {
 	left := unconfirmed(hosts)
 	count := fmt.Sprintf("%d of %s", len(hosts)-len(left), api.Counted(len(hosts), "host"))
 	if len(left) == 0 {
-		env.Note("erased on %s", count)
+		env.Note("erased on %s%s", count, p.caveat())
 	}
-	env.Note("this does not reach backups, exports, free disk blocks, remote readers, removed hosts and services,\n" +
+	env.Note("an erasure does not reach backups, exports, free disk blocks, remote readers, removed hosts and services,\n" +
 		"  copies at other paths, chunks that the current value shares, or hashes; replace a secret that has leaked")
 	if len(left) == 0 {
 		return nil
@@ -66,9 +67,22 @@ func conclude(env *cli.Env, hosts []*apiv1.ErasureHost) error {
 	}
 	return &api.Error{
 		Code: api.CodeReplicas, Message: "erased on " + count + "; these have not confirmed:" + indented(lines),
-		Hint: "each host erases as soon as it can, but deletes no files that are set aside; repeat the command to check",
-		Err:  cli.HostProgressError(cli.MessagesJSON(hosts)),
+		Hint: "the erasure continues; repeat the command to check on it\n" +
+			`for each reason, see "A host does not confirm" in ` + cli.ManualDir + "secrets.md",
+		Err: cli.HostProgressError(cli.MessagesJSON(hosts)),
 	}
+}
+
+// caveat returns why the secret may still be there after all hosts have confirmed. Without it, a typo or a forgotten `rm` would end
+// with the same line as a success.
+func (p *plan) caveat() string {
+	switch {
+	case len(p.empty) > 0:
+		return ", but no version of " + p.path + " was known"
+	case slices.ContainsFunc(p.paths, (*apiv1.PlannedErasure).GetStays):
+		return ", but current values stay"
+	}
+	return ""
 }
 
 // errNotSigned is the result of a dry run that has found something to erase.
