@@ -78,6 +78,9 @@ func (s *Store) Erasing(items []erasure.Item, empty []record.Tag) (obstacles []e
 	case hasValue:
 		add(erasure.Behind, "it has a value at a path of which no version was known")
 	}
+	if (unaccepted || behind) && s.loop.CheckRoom() != nil {
+		add(erasure.NoRoom, "its disk is too full to take all writes of other hosts; free some space")
+	}
 	if dropping {
 		add(erasure.Working, "it is dropping the erased values")
 	}

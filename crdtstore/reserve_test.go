@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/record"
@@ -48,6 +49,16 @@ func TestReserveStopsLargeValuesFirst(t *testing.T) {
 	b = n.withReserve(b, 0)
 	b.fetchChunks(a)
 	eventually(t, "the large value", func() bool { return b.get("/dump") == dump })
+}
+
+func TestOrderThatAFullDiskKeepsOutHasThatReason(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.leak("/x", 0, time.Time{})
+	item := n.floor("/x", a.remove("/x"))
+	if got := n.withReserve(b, 1000).obstacles(item); got != "behind no-room" {
+		t.Errorf("obstacles: %q", got)
+	}
 }
 
 func TestReserveTakesLocalDeletesAlone(t *testing.T) {
