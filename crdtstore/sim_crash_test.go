@@ -118,7 +118,9 @@ var crashScenarios = []crashScenario{
 		}
 	}},
 	{"order of another host", false, func(s *sim, n *simNode) {
-		if !s.nodes[0].erase("/", true) {
+		signer := s.nodes[0] // a failpoint may end this host, too
+		erased := signer.erase("/", true)
+		if signer.store != nil && !erased {
 			s.failf("nothing was erased")
 		}
 		n.pullAll()
