@@ -112,14 +112,6 @@ func eraseUntil(t *testing.T, h *process.Host, path, obstacles string) (e erased
 	return e
 }
 
-// confirmed returns an error unless all hosts confirm an earlier erasure.
-func confirmed(h *process.Host, path string) error {
-	if _, errs, code := h.Run("erase", path, "--dry-run"); code != 0 {
-		return fmt.Errorf("exit code %d: %s", code, errs)
-	}
-	return nil
-}
-
 // leak writes a secret, waits until the search finds it on all running hosts, and deletes it.
 func leak(t *testing.T, path string, hosts ...*process.Host) *secrets {
 	t.Helper()

@@ -416,3 +416,11 @@ func restores(v *victim) {
 	v.a.Start()
 	v.whole()
 }
+
+// confirmed returns an error unless all hosts confirm an earlier erasure.
+func confirmed(h *process.Host, path string) error {
+	if _, errs, code := h.Run("erase", path, "--dry-run"); code != 0 {
+		return fmt.Errorf("exit code %d: %s", code, errs)
+	}
+	return nil
+}

@@ -62,10 +62,6 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
 }
 
-// valuesHelp describes valueText.
-const valuesHelp = `--values prints each value on one line: in double quotes and with escapes such as \n, unless it is
-plain text. A value over 256 KiB is shown as (large).`
-
 // valueText returns the value of an entry on one line. Words in parentheses stand for a value that the entry does not have.
 func valueText(e *apiv1.Entry) string {
 	switch {
