@@ -77,7 +77,7 @@ var below = map[string][]string{
 	"internal/erasure":       {"crdtstore/record"},
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
-	"internal/lease":         {"crdtstore/record"},
+	"internal/lease":         {"crdtstore/record", "internal/filemode"},
 	"internal/optional":      {"crdtstore/record"},
 	"internal/conflict":      {"crdtstore/record"},
 	"internal/progress":      {"crdtstore/record"},

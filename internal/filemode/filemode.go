@@ -21,3 +21,9 @@ func Of(file fs.FileMode, old uint16) uint16 {
 	}
 	return mode
 }
+
+// Private reports whether a stored mode keeps other users out.
+func Private(mode uint16) bool {
+	const othersRead = 0o004
+	return mode != 0 && mode&othersRead == 0
+}

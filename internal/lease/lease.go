@@ -27,6 +27,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/filemode"
 	"syncagent/internal/safepath"
 )
 
@@ -43,12 +44,6 @@ type Lease struct {
 	Mode    uint16         // as it is stored; 0: none
 	Expires time.Time
 	Renewed bool // at least once; the Book also notices that by itself
-}
-
-// Private reports whether a stored mode keeps other users out.
-func Private(mode uint16) bool {
-	const othersRead = 0o004
-	return mode != 0 && mode&othersRead == 0
 }
 
 // Options of a Book.
@@ -112,7 +107,7 @@ func (b *Book) Note(l Lease) {
 	k, next := key{l.Path, l.Version}, entry{expires: l.Expires.UnixMilli()}
 	old, known := b.leases[k]
 	renewed := l.Renewed || (known && old.expires != next.expires)
-	next.stays = old.stays || (renewed && !Private(l.Mode) && !b.o.Strict)
+	next.stays = old.stays || (renewed && !filemode.Private(l.Mode) && !b.o.Strict)
 	b.leases[k] = next
 	if next != old && !old.stays {
 		b.unsaved = append(b.unsaved, encode(k, next)...)

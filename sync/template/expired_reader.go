@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/lease"
+	"syncagent/internal/filemode"
 )
 
 // keepingReader adds to each list the candidates that the store lacks, and notes the values that the next rendering may have to add.
@@ -32,7 +32,7 @@ func newKeepingReader(store Reader, candidates []listedValue) *keepingReader {
 func mayStay(v Value) bool { return v.Expires && !isSecret(v) }
 
 // isSecret reports whether the mode of a value keeps other users out.
-func isSecret(v Value) bool { return lease.Private(v.Mode) }
+func isSecret(v Value) bool { return filemode.Private(v.Mode) }
 
 // Get implements Reader.
 func (r *keepingReader) Get(path string) (Value, bool, error) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 	"syncagent/internal/lease"
 	"syncagent/sync/mirror"
 )
@@ -152,7 +153,7 @@ func (s *Source) place(r *rendering) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now.Store(in)
-	if err := p.save(in, r.Text, lease.Private(s.o.Mode)); err != nil {
+	if err := p.save(in, r.Text, filemode.Private(s.o.Mode)); err != nil {
 		s.o.Log.Warn("cannot record the values of the text: after a restart, expired ones stay until the agent answers",
 			"template", s.o.From, "error", err)
 	}

@@ -101,8 +101,7 @@ func (env *Env) printOverview(root *cobra.Command) {
 			}
 		}
 	}
-	fmt.Fprint(env.Stdout, "\n`syncagent COMMAND --help` explains a command.\n"+
-		"`syncagent help` has more commands, flags and exit codes.\n")
+	fmt.Fprint(env.Stdout, "\nEach command has --help. `syncagent help` has more commands and exit codes.\n")
 }
 
 // prepare runs before every command: it completes what the command was given, and makes the checks that all commands share.
