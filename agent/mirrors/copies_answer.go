@@ -11,7 +11,7 @@ import (
 // maxNamed is how many leftovers and files that are set aside an answer names.
 const maxNamed = 3
 
-// searchResult is that of mirror.Mirror.Copies.
+// searchResult holds the results of mirror.Mirror.Copies.
 type searchResult struct {
 	erasure.Copies
 	err error

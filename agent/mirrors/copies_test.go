@@ -108,7 +108,7 @@ func (w *world) wantErased(items []erasure.Item) {
 	}
 }
 
-// traces returns what shows that a command has run, or a file was touched.
+// traces returns a text that changes when a command runs or a file is touched.
 func (h *simHost) traces() string {
 	text := fmt.Sprint(h.saw("ran"), h.saw("checked"))
 	files, _ := filepath.Glob(filepath.Join(h.out(), "[a-z]*"))

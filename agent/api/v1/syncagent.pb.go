@@ -9070,7 +9070,7 @@ func (x *WaveFollower) GetHasRoll() bool {
 	return false
 }
 
-// WaveNews is what a host knows about the topic of a WaveFollower.
+// WaveNews tells a WaveFollower how far its change has got.
 type WaveNews struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent: it waits no more.
@@ -9465,12 +9465,12 @@ func (x *ErasurePlanResponse) GetHlc() string {
 	return ""
 }
 
-// PlannedErasure is what an erasure does at one path.
+// PlannedErasure is the plan of an erasure for one path.
 type PlannedErasure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if no value on this host names it. It then has only versions that the policy does not allow.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// What every host has to confirm, and those of the items that no order of a present admin implies yet.
+	// Every host has to confirm the items. The new items also need a signature, since no order of a current admin implies them.
 	Items    []byte `protobuf:"bytes,2,opt,name=items,proto3" json:"items,omitempty"`
 	NewItems []byte `protobuf:"bytes,3,opt,name=new_items,json=newItems,proto3" json:"new_items,omitempty"`
 	// The newest 1000 of the versions that the new items end, with time and author only, and how many older ones there are.
@@ -10023,7 +10023,7 @@ type ErasureQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 10,000.
 	Items []byte `protobuf:"bytes,1,opt,name=items,proto3" json:"items,omitempty"`
-	// Keys of the paths, among those of the items, at which the host must hold no value.
+	// The host must hold no value at these path keys. Each is the key of an item.
 	Empty         [][]byte `protobuf:"bytes,2,rep,name=empty,proto3" json:"empty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
