@@ -88,13 +88,18 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 			return nil, err
 		}
 		r.AllHosts = int64(n)
+		if n > 0 { // the mirror may act on the markers before it gets the command, which then finds less to count
+			r.Removals, r.Changes = int64(len(list.GetHeld())), granted.changes()
+		}
 		due, err = findDueDeletes(s.o.Store.Store, one.direction(), list.GetHeld())
 		if err != nil {
 			return nil, err
 		}
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
-	r.Removals, r.Changes, r.Released = done.GetRemovals(), done.GetChanges(), done.GetReleased()
+	r.Removals = max(r.GetRemovals(), done.GetRemovals())
+	r.Changes = max(r.GetChanges(), done.GetChanges())
+	r.Released = done.GetReleased()
 	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetReleased()+r.GetAllHosts() == 0 {
 		nothing := &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 		if len(now.GetOnTrial()) > 0 && !request.GetAllHosts() {

@@ -35,6 +35,14 @@ func (h holds) without(kinds ...apiv1.MirrorHold_Kind) holds {
 
 func (h holds) has(kinds ...apiv1.MirrorHold_Kind) bool { return len(h.only(kinds...)) > 0 }
 
+// changes returns how many files a confirmation of the holds would change. Those on trial have changed already.
+func (h holds) changes() (files int64) {
+	for _, one := range h.only(apiv1.MirrorHold_KIND_WAITING, apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_EDITS) {
+		files += one.GetCount()
+	}
+	return files
+}
+
 // grantedBy returns the holds that a request ends: by Mirror.do on this host, and by the markers for all hosts.
 func (h holds) grantedBy(r *apiv1.ConfirmMirrorRequest) holds {
 	neverAsks := !r.GetAsk() && !r.GetYes()

@@ -101,6 +101,25 @@ func TestConfirmationOfRemovalsAndABadChangeNeedsAYes(t *testing.T) {
 	}
 }
 
+func TestConfirmationCountsWhatItsMarkersHaveDoneAlready(t *testing.T) {
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		inOrder(setting("waves", nil), setting("hold", nil))(w) // so the service needs no turn from its agent
+		h.beforeConfirm = func() {
+			time.Sleep(commandWait / 2)
+			if h.state() != w.state() {
+				w.t.Errorf("the markers alone have left %q", h.state())
+			}
+		}
+		w.deployWithRemovals("bad")
+		time.Sleep(simSettle)
+		r, err := h.running().Confirm(w.t.Context(), h.title(), mayWriteAll)
+		if err != nil || r.GetRemovals() != 21 || r.GetChanges() != 1 {
+			w.t.Errorf("%v, %v; want 21 removals and 1 change", r, err)
+		}
+	}, hostKind{rollback: true, service: true})
+}
+
 // awaitTrial returns while the first host probes a bad site.
 func (w *world) awaitTrial() {
 	for end := time.Now().Add(simSettle); !strings.Contains(w.hosts[0].state(), "site=bad"); synctest.Wait() {

@@ -74,6 +74,8 @@ type simHost struct {
 	oldService  bool   // its service reports as an earlier release does: without verdicts
 	noFollowers bool   // it neither asks for news and passes, nor gives any
 
+	beforeConfirm func() // runs when a confirmation is on its way to its service; may be nil
+
 	mu      sync.Mutex
 	askedBy []*simHost // about a change, in a large network
 	set     *Set       // nil: the host is off
@@ -188,7 +190,7 @@ func (h *simHost) start() {
 		serving, stop := context.WithCancel(ctx)
 		h.stopService = stop
 		running.Go(func() {
-			_ = service.Serve(serving, &client.Client{Mirrors: agentSocket{set: set, earlier: h.oldService}})
+			_ = service.Serve(serving, &client.Client{Mirrors: agentSocket{set: set, earlier: h.oldService, beforeConfirm: h.beforeConfirm}})
 		})
 	}
 	h.stop = func() {
@@ -222,6 +224,8 @@ type agentSocket struct {
 	apiv1connect.MirrorsClient
 	set     *Set
 	earlier bool // the service is told to report in the form of a release without verdicts
+
+	beforeConfirm func() // may be nil
 }
 
 func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
@@ -234,6 +238,9 @@ func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.
 		if c := answer.GetCommand(); c.GetListHolds() || c.GetCopies() != nil {
 			answer.Command = &apiv1.MirrorCommand{Id: c.GetId()}
 		}
+	}
+	if a.beforeConfirm != nil && answer.GetCommand().GetConfirm() {
+		a.beforeConfirm()
 	}
 	return kv.Respond(answer, err)
 }
