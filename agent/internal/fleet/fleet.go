@@ -4,7 +4,7 @@
 // and texts of other hosts are shortened and stripped of control characters before they are passed on.
 //
 // Querier asks all hosts at the same time, and blocks until they have answered or the request's timeout has passed. Responder waits
-// only for mirrors in other processes, for a quarter of a second at a time.
+// only for mirrors in other processes, for a quarter of a second at a time. For a question about an erasure it waits up to two seconds.
 package fleet
 
 import (

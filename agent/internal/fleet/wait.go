@@ -141,56 +141,11 @@ func leftOut(readers, awaited []*hostProgress) (names []string) {
 	return names
 }
 
-var errLost = errors.New("it has become unreachable during the wait")
-
-// withoutSilent leaves out the hosts that are no longer connected and have never answered: they may have been off before the write.
-// One that has answered was running, and may have failed since.
-func (q *Querier) withoutSilent(hosts []*hostProgress, undialled []record.PublicKey, stage progress.Stage) (kept []*hostProgress) {
-	there := q.connected(slices.Clone(hosts), undialled...)
-	for _, h := range hosts {
-		lost := !slices.Contains(there, h)
-		if lost && len(h.last.Of) == 0 {
-			continue
-		}
-		if lost && !h.counts(stage) && !h.idle(stage) {
-			h.err = errLost
-		}
-		kept = append(kept, h)
-	}
-	return kept
-}
-
 func respond(r *apiv1.WaitResponse, err error) (*connect.Response[apiv1.WaitResponse], error) {
 	if err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(r), nil
-}
-
-// members returns all members: this agent first, the others by name.
-func (q *Querier) members() []*hostProgress {
-	rights := q.values.Store.Policy()
-	hosts := []*hostProgress{{key: q.own.Self, name: q.ownName()}}
-	for _, peer := range q.own.Peers.Peers() {
-		key, err := record.ParsePublicKey(peer.GetPeerId())
-		if err == nil && rights.Member(key) {
-			hosts = append(hosts, &hostProgress{key: key, name: PeerName(peer)})
-		}
-	}
-	slices.SortStableFunc(hosts[1:], func(a, b *hostProgress) int { return cmp.Compare(a.name, b.name) })
-	return hosts
-}
-
-// membersFor returns the members that a request may wait for, whatever they may read.
-func (q *Querier) membersFor(ctx context.Context, r *apiv1.WaitRequest) ([]*hostProgress, error) {
-	hosts := q.members()
-	switch {
-	case len(r.GetHosts()) > 0:
-		return choose(hosts, r.GetHosts(), q.values.Store.Policy())
-	case r.GetConnected():
-		return q.connected(hosts, q.undialled(ctx)...), nil
-	}
-	return q.withoutStopped(hosts), nil
 }
 
 // awaitMembers reports whether this host knows who is in its network, at the latest after a time. A new host of a fleet learns that
@@ -312,58 +267,6 @@ func timeoutOf(given *durationpb.Duration, standard time.Duration) (time.Duratio
 		return d, nil
 	}
 	return 0, kv.BadRequest("want a timeout of at most %s", maxWait)
-}
-
-// connected leaves out the hosts that are off, or that a network keeps away. Some count as connected anyway.
-func (q *Querier) connected(hosts []*hostProgress, anyway ...record.PublicKey) []*hostProgress {
-	peers := q.own.Peers.Peers()
-	return slices.DeleteFunc(hosts, func(h *hostProgress) bool {
-		if h.key == q.own.Self || slices.Contains(anyway, h.key) {
-			return false
-		}
-		return !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return p.GetConnected() && p.GetPeerId() == h.key.String() })
-	})
-}
-
-// Crowd is a Peers that may not have dialled all members that it could.
-type Crowd interface {
-	Sparse() bool
-	DialRest(context.Context)
-	Undialled(context.Context) []record.PublicKey
-}
-
-// undialled returns the members that a wait for connected hosts covers even if this host is not connected to them. In a large network,
-// these include the members that are connected now: an idle connection may end at any moment, and its member must not drop out of the wait.
-func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
-	crowd, ok := q.own.Peers.(Crowd)
-	if !ok {
-		return nil
-	}
-	var running []record.PublicKey
-	if crowd.Sparse() {
-		running = q.own.connectedMembers()
-	}
-	return append(running, crowd.Undialled(ctx)...)
-}
-
-// Sparse reports whether a network is so large that running members need not be connected.
-func Sparse(peers Peers) bool {
-	crowd, ok := peers.(Crowd)
-	return ok && crowd.Sparse()
-}
-
-// stillUndialled returns the members in before that can still be reached through others.
-func (q *Querier) stillUndialled(ctx context.Context, before []record.PublicKey) []record.PublicKey {
-	if len(before) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(q.undialled(ctx), func(k record.PublicKey) bool { return !slices.Contains(before, k) })
-}
-
-// withoutStopped leaves out the invited hosts that have said that they stop and are not connected. Most never come back.
-func (q *Querier) withoutStopped(hosts []*hostProgress) []*hostProgress {
-	rights, there := q.values.Store.Policy(), q.connected(slices.Clone(hosts))
-	return slices.DeleteFunc(hosts, func(h *hostProgress) bool { return rights.Stopped(h.key) && !slices.Contains(there, h) })
 }
 
 // place finds the version that a request means at each path, and checks that it is here. It completes the version of a write by the
