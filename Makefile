@@ -14,7 +14,7 @@ TESTFLAGS ?=
 PACKAGES =
 PREFIX   ?= /usr/local
 
-# The release and the commit in one word, such as 0.6.0+2c06cbec51d7. A source without git has only the release.
+# The release and the commit in one word, such as 0.7.0+2c06cbec51d7. A source without git has only the release.
 # The length is fixed because git would choose it by the size of the clone, and a shallow checkout must build the same bytes.
 release := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncagent/internal/cli/version.go)
 version := $(release)$(addprefix +,$(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null))
