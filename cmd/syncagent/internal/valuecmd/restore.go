@@ -170,7 +170,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 		quotedKey := o.QuotedKeyFlag()
 		env.Note("to undo this: syncagent restore %s --at %s%s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)), quotedKey)
 	}
-	const hint = "another agent may keep more (store.history), or a backup has it"
+	const hint = "unless `syncagent history PATH` says that a value was erased, another agent may still have it (store.history), or a backup"
 	switch {
 	case r.lost > 0:
 		return api.Errorf("partly", "%d paths stay as they are: this agent no longer has what they were", r.lost).WithHint(hint)
