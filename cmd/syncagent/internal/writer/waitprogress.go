@@ -49,8 +49,8 @@ func (w *Writer) showWait(ctx context.Context, question *apiv1.WaitRequest) (end
 	}
 }
 
-// waitText counts the hosts at each stage up to the one that is awaited, and names those that are not there. The host that has got
-// furthest comes first: in waves, the others wait for it.
+// waitText counts the hosts at the awaited stage and at each earlier one that is not complete, and names those that are not there.
+// The host that has got furthest comes first: in waves, the others wait for it.
 func waitText(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
 	named, goal := question.GetHosts(), question.GetStage()
 	hosts := slices.DeleteFunc(slices.Clone(all), func(h *apiv1.HostProgress) bool {
@@ -67,6 +67,9 @@ func waitText(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
 			if h.GetStage() >= stage {
 				reached++
 			}
+		}
+		if reached == len(hosts) && stage < goal { // 80 columns have no room for three counts and a name
+			continue
 		}
 		counts = append(counts, fmt.Sprintf("%s %d/%d", api.EnumWord(stage.Descriptor(), stage.Number()), reached, len(hosts)))
 	}

@@ -36,7 +36,8 @@ func TestWaitText(t *testing.T) {
 	for want, question := range map[string]*apiv1.WaitRequest{
 		"stored 5/6; pending: off": {Stage: stored},
 		"stored 5/6, mirrored 2/5, triggered 1/5; failed: bad; pending: canary, next, off": {Stage: triggered},
-		"stored 2/2, mirrored 2/2": {Stage: mirrored, Hosts: []string{"3", "4"}},
+		"mirrored 2/2": {Stage: mirrored, Hosts: []string{"3", "4"}},
+		"mirrored 2/3, triggered 1/3; pending: canary, next": {Stage: triggered, Hosts: []string{"2", "3", "4"}},
 	} {
 		if got := waitText(question, hosts); got != want {
 			t.Errorf("%q, want %q", got, want)
