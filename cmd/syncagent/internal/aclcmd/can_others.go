@@ -9,11 +9,10 @@ import (
 	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/selfpath"
 )
 
 // This file names the readers that the list of `acl can read` leaves out, because scripts take that list for those who may read it all.
-
-const self = "{self}"
 
 // reaches reports whether a rule for a prefix applies to a path. The rules for everything do not reach what is reserved.
 func reaches(prefix, path string) bool {
@@ -24,11 +23,11 @@ func reaches(prefix, path string) bool {
 func readersOfParts(now *cli.Policy, prefix string) (lines []string) {
 	namesOf := namesThatMayNotRead(now, prefix)
 	for _, r := range now.File.Rules {
-		if r.Op&acl.Read == 0 || (!strings.Contains(r.Path, self) && !reaches(prefix, r.Path)) {
+		if r.Op&acl.Read == 0 || (!selfpath.In(r.Path) && !reaches(prefix, r.Path)) {
 			continue
 		}
 		names := slices.DeleteFunc(slices.Clone(namesOf[r.Subject]), func(name string) bool {
-			return !reaches(prefix, strings.ReplaceAll(r.Path, self, name))
+			return !reaches(prefix, selfpath.Expand(r.Path, name))
 		})
 		if len(names) > 0 {
 			lines = append(lines, fmt.Sprintf("%s may read a part: %s (line %d)", strings.Join(names, ", "), r.Path, r.Line))

@@ -37,9 +37,10 @@ func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirro
 	s := &mirror.Single{StateDir: stateDir, Path: status.Prefix, File: status.Dir}
 	name := path.Base(s.Path)
 	within := &mirror.Single{StateDir: stateDir, Path: s.Path, File: filepath.Join(s.File, name)}
-	expected := hasFile(s.Path, s.File) || s.Shares() || within.Shares() || s.HasDirectory() || within.HasDirectory()
+	wasSingle, ran := formByJournal(s, within)
+	expected := wasSingle || hasFile(s.Path, s.File)
 	var single bool
-	if wasSingle, ran := formByJournal(s, within); f.follows() && ran && lease.AnyIn(stateDir) {
+	if f.follows() && ran && lease.AnyIn(stateDir) {
 		// Its files expire without the agent, so it must not wait for that.
 		asking, cancel := context.WithTimeout(ctx, formWait)
 		defer cancel()
