@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"fmt"
 	"path/filepath"
@@ -184,6 +185,10 @@ func TestG11_SitesMeetAgainThroughAGatewayThatIsNoBootstrapHost(t *testing.T) {
 		}
 		simulationOf(t).Set(joined, 0)
 		keys, policy := testMembers(t, 70)
+		for i := range 6 { // the keys select the links, and a link between the gateways would be dialled anyway
+			keys[i] = ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
+			policy.Keys[i] = record.KeyOf(keys[i])
+		}
 		var hs []*agent
 		for i, k := range keys[:6] {
 			hub := []int{0, 0, 0, 5, 5, 5}[i]
@@ -198,6 +203,11 @@ func TestG11_SitesMeetAgainThroughAGatewayThatIsNoBootstrapHost(t *testing.T) {
 		time.Sleep(2 * untilSpare)
 		if !gateway.Connected(hs[3].self) || time.Since(gateway.sessions.member(hs[3].self).since) < 2*untilSpare {
 			t.Fatal("the only connection between the sites was given up")
+		}
+		for h, other := range map[*agent]*agent{hs[2]: hs[3], hs[3]: hs[2]} {
+			if slices.Contains(h.node.spares.standing(), h.node.sessions.member(other.self)) {
+				t.Fatalf("%s has a link to the other gateway: the test needs other keys", h.name)
+			}
 		}
 
 		simulationOf(t).Set(apart, 0)

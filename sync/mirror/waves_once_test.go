@@ -208,7 +208,7 @@ func TestOncePublishesEditsBesideAChangeThatItLeavesOut(t *testing.T) {
 	b.write("logo", "edited")
 	b.gives("logo=edited site=1", "/p/site")
 	b.write("site", "edited")
-	if err := b.once(); !errors.Is(err, ErrIncomplete) {
+	if err := b.once(); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "the waves have not passed") {
 		t.Errorf("an edit of the file that is left out: %v", err)
 	}
 	b.expectSource(map[string]string{"logo": "edited", "site": "bad"})
