@@ -67,6 +67,7 @@ func TestG14_PassOfAHostFarBackOpensNothing(t *testing.T) {
 		f := newFollower("1", "all")
 		f.answers[guideID] = a
 		f.look()
+		f.now = f.now.Add(time.Second) // a pass counts only if it is later than the answer
 		f.pass(nil, 40)
 		if v := f.look(); v.Take {
 			t.Errorf("%s: the follower takes the change", name)
