@@ -71,3 +71,13 @@ func (s *services) shown() (prefixes []string) {
 	}
 	return prefixes
 }
+
+// gates returns that of each service; nil for one without waves.
+func (s *services) gates() (all []*waveGate) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.list {
+		all = append(all, one.gate)
+	}
+	return all
+}

@@ -14,6 +14,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
+	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -60,8 +61,9 @@ type waveGate struct {
 	waveSettings
 	memory *waveMemory
 	claims *claims
-	dir    string    // of the mirror: its name in the memory
-	aside  *waveGate // see newGate; nil: this is such a gate
+	dir    string       // of the mirror: its name in the memory
+	aside  *waveGate    // see newGate; nil: this is such a gate
+	wake   pause.Signal // of run, for both gates
 
 	// Only the look that runs uses these.
 	turn       *wave.Turn
@@ -82,6 +84,7 @@ type waveGate struct {
 	parts  partTurns
 	last   decision      // about that change
 	news   news          // about that change, or about the last one if none waits
+	called bool          // by its guide, since the last look began
 	looked chan struct{} // closed when the look that runs has ended; nil: none runs
 	mirror state         // the last one; for a second gate without a verdict
 }
@@ -118,8 +121,9 @@ func (w *waves) newGate(dir string, s waveSettings) *waveGate {
 	if len(s.Steps) == 0 {
 		return nil
 	}
+	wake := pause.NewSignal()
 	named := func(dir string) *waveGate {
-		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, waveSettings: s, dir: dir}
+		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, waveSettings: s, dir: dir, wake: wake}
 	}
 	g := named(dir)
 	g.aside = named(dir + asideSuffix)
@@ -149,6 +153,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		select {
 		case <-one.Waits():
 		case <-fails:
+		case <-g.wake:
 		case <-looked:
 		case <-lookedAside:
 		case <-d.again(looked):
@@ -257,7 +262,8 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.looked == nil && !now.Before(g.last.until) {
+	if g.looked == nil && (g.called || !now.Before(g.last.until)) {
+		g.called = false
 		g.startLook(change, awaited)
 	}
 	d = g.last
@@ -295,7 +301,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	g.last = decision{Turn: mirror.Turn{Take: true}, at: now}
 	if change != "" {
 		g.last.Turn = mirror.Turn{Why: "it has just come"}
-		g.news = news{topic: g.topic(awaited), change: awaited, at: now}
+		g.news.replace(news{topic: g.topic(awaited), change: awaited, at: now})
 		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	}
 	return nil

@@ -73,6 +73,10 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		s.silence.contacts.noteLeft(asker, s.o.Store.AgentTime())
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
+	if topic := q.GetNewsAbout(); len(topic) > 0 {
+		s.takeCall(topic)
+		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+	}
 	var digest [sha256.Size]byte // of the question as it was sent
 	if q.GetFollower() != nil {
 		digest = digestOfQuestion(q, q.GetFollower().GetHoldMs())
@@ -121,7 +125,8 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		m.Output = refuser.output()
 	}
 	if follower := q.GetFollower(); follower != nil {
-		m.Signature, m.News = s.waves.sign(m, digest, follower), newsFor(follower, mirrors, mayRead)
+		m.Signature = s.waves.sign(m, digest, follower)
+		m.News = s.waves.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
 	}
 	return m, nil
 }

@@ -31,6 +31,8 @@ type news struct {
 	verdict wave.Verdict
 	roll    []uint64
 	passes  []*apiv1.WavePass
+
+	outdated chan struct{} // closed when followers must ask again, see waves_calls.go
 }
 
 // topic names a change, and all else that the verdict on it depends on. The caller holds mu.
@@ -50,7 +52,9 @@ func (g *waveGate) follower(change []mirror.Planned) *apiv1.WaveFollower {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return &apiv1.WaveFollower{HoldMs: g.hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.passes)), HasRoll: len(g.turn.Roll()) > 0}
+	return &apiv1.WaveFollower{
+		HoldMs: g.hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.passes)), HasRoll: len(g.turn.Roll()) > 0, Follows: g.turn.SeeksGuide(),
+	}
 }
 
 // newsOf returns the news after a look.
@@ -67,7 +71,7 @@ func (g *waveGate) setNews(change string, n news) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if change == g.change {
-		g.news = n
+		g.news.replace(n)
 	}
 }
 
@@ -81,13 +85,13 @@ func (g *waveGate) expireNews() {
 }
 
 // newsFor returns the news of the first gate that has the topic of a follower; nil if there is none.
-func newsFor(follower *apiv1.WaveFollower, mirrors []state, mayRead func(path string) bool) *apiv1.WaveNews {
+func newsFor(follower *apiv1.WaveFollower, mirrors []state, mayRead func(path string) bool) *news {
 	hidden := func(p mirror.Planned) bool { return !mayRead(p.Path) }
 	for _, m := range mirrors {
 		for _, n := range []*news{&m.gate.news, &m.gate.aside.news} {
 			matches := len(n.topic) > 0 && bytes.Equal(n.topic, follower.GetTopic())
 			if matches && time.Since(n.at) < newsKept && !slices.ContainsFunc(n.change, hidden) {
-				return n.message(follower)
+				return n
 			}
 		}
 	}
@@ -104,10 +108,9 @@ func (n *news) message(follower *apiv1.WaveFollower) *apiv1.WaveNews {
 		m.Passes = n.passes
 	}
 	if v := n.verdict; !v.Take {
-		age := time.Since(n.at)
-		v.Obstacle.Silent += age
+		v.Obstacle.Silent += time.Since(n.at)
 		m.Verdict = &apiv1.WaveVerdict{
-			Held: v.Held, AgainMs: (v.Again - age).Milliseconds(), Who: v.Who[:], Why: v.Why, Step: uint32(v.Step),
+			Held: v.Held, Who: v.Who[:], Why: v.Why, Step: uint32(v.Step),
 			Obstacle: messageOf(wave.Answer{Obstacle: v.Obstacle}).GetObstacle(), Lost: v.Obstacle.Lost, Exposed: v.Obstacle.Exposed,
 		}
 	}
@@ -128,7 +131,6 @@ func newsFrom(m *apiv1.WaveNews, asked []mirror.Planned) *wave.News {
 		return n
 	}
 	v := wave.Verdict{Held: said.GetHeld(), Why: oneLine(said.GetWhy()), Step: int(min(said.GetStep(), math.MaxUint16))}
-	v.Again = time.Duration(min(max(said.GetAgainMs(), math.MinInt32), math.MaxInt32)) * time.Millisecond
 	copy(v.Who[:], said.GetWho())
 	v.Obstacle = answerFrom(&apiv1.WaveAnswer{Obstacle: said.GetObstacle()}, asked).Obstacle
 	v.Obstacle.Lost, v.Obstacle.Exposed = said.GetLost(), said.GetExposed()

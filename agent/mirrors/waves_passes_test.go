@@ -108,8 +108,8 @@ func TestG14_NewsGoOnlyToAReaderOfTheWholeChange(t *testing.T) {
 	v := wave.Verdict{Held: true, Who: wave.ID{1}, Why: "stopped it", Step: 1, Obstacle: wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/old", Exposed: true}}
 	a.gate.news = news{topic: a.gate.topic(a.change), change: a.change, at: time.Now(), verdict: v, roll: []uint64{1, 2}}
 	follower, all := &apiv1.WaveFollower{Topic: a.gate.topic(a.change)}, func(string) bool { return true }
-	got := newsFrom(newsFor(follower, a.states(), all), a.change)
-	got.Verdict.Again, got.Verdict.Obstacle.Silent = 0, 0
+	got := newsFrom(newsFor(follower, a.states(), all).message(follower), a.change)
+	got.Verdict.Obstacle.Silent = 0
 	if *got.Verdict != v || !slices.Equal(got.Roll, a.gate.news.roll) {
 		t.Errorf("a reader gets %+v and the roll %v", *got.Verdict, got.Roll)
 	}

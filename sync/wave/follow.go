@@ -9,7 +9,8 @@ import (
 // In a large network most hosts are not connected to the first ones, and would all dial them at the same moment. But while a host that
 // comes earlier in the order waits with the same change, it is not this host's turn either. So a host asks only one such neighbour, its
 // guide, and adopts its verdict. Guides have guides of their own. They always come earlier, so no verdict can go round in a circle, and
-// each one stems from a host that has asked the first hosts itself.
+// each one stems from a host that has asked the first hosts itself. A follower asks its guide only now and then: the guide calls it when
+// it has a verdict that Outdates the last one.
 //
 // Following only ever makes a host wait. It takes a change by its own walk, as in a small network. Guides hand on signed passes
 // (pass.go), so that walk usually asks nobody in the last step.
@@ -18,14 +19,13 @@ import (
 // lists those that take part. This roll is not signed: it changes whom a host asks and waits for, but adds nothing to the hosts that have passed.
 
 const (
-	meshed    = 64                     // with up to so many other members, all hosts are connected, and nobody follows
-	maxGuides = 4                      // hosts that one look tries before it asks the first ones
-	lag       = 200 * time.Millisecond // a follower looks so much later than its guide
+	meshed    = 64 // with up to so many other members, all hosts are connected, and nobody follows
+	maxGuides = 4  // hosts that one look tries before it asks the first ones
 )
 
 // News is what a host passes on about exactly the change, the steps and the tests of the asking host.
 type News struct {
-	// Verdict is its last one, with Again and Obstacle.Silent counted from now; Again is negative if it is overdue. Nil: it waits no more.
+	// Verdict is its last one, without Again, and with Obstacle.Silent counted until now. Nil: it waits no more.
 	Verdict *Verdict
 	// Roll is Turn.Roll there. It may be left out for a host that has one.
 	Roll []uint64
@@ -37,6 +37,7 @@ type following struct {
 	roll    []uint64 // see Turn.Roll
 	step    int      // the furthest one that passes have opened, from 0
 	allowed int      // so many hosts of the roll may have had their turn
+	seeks   bool     // see SeeksGuide
 }
 
 // short is how a roll names a host.
@@ -49,12 +50,29 @@ func (t *Turn) Follows() bool { return t.members > meshed }
 // It is empty if that is not known yet. Nobody may change it.
 func (t *Turn) Roll() []uint64 { return t.roll }
 
+// SeeksGuide reports, during a call of ask, whether the host is asked as a guide. If it sends News, it must then call this host when they
+// are outdated within AskHeld, and Look is due at that call.
+func (t *Turn) SeeksGuide() bool { return t.seeks }
+
+// Outdates reports whether followers must hear at once that a verdict has replaced another. Which host is in the way changes often, and
+// matters to them only if it may have suffered from the change.
+func (v Verdict) Outdates(old Verdict) bool {
+	grave := func(o Blocker) Blocker {
+		o.Silent = 0
+		if o == (Blocker{Host: o.Host}) {
+			return Blocker{}
+		}
+		return o
+	}
+	return v.Take != old.Take || v.Held != old.Held || v.Step != old.Step || grave(v.Obstacle) != grave(old.Obstacle)
+}
+
 // follow returns the verdict of a guide; false if this host has to ask for itself. Own is the blocker that it knows.
 func (t *Turn) follow(now time.Time, ask func([]ID) map[ID]Answer, own Blocker) (Verdict, bool) {
 	if !t.Follows() || t.last.Take {
 		return Verdict{}, false
 	}
-	if waited := now.Sub(t.since); waited < settle && t.nextGuide(now) != nil { // the guide is getting the change, too
+	if waited := now.Sub(t.since); waited < settle { // the others are getting the change, too
 		return t.withoutNews(now, own, settle-waited), true
 	}
 	mayCome := false
@@ -63,8 +81,9 @@ func (t *Turn) follow(now time.Time, ask func([]ID) map[ID]Answer, own Blocker) 
 		if h == nil {
 			break
 		}
-		h.asked = now
+		h.asked, t.seeks = now, true
 		a, answered := t.put(now, ask, []ID{h.id})[h.id]
+		t.seeks = false
 		t.noteTurns(now)
 		if t.mayBeNext() {
 			return Verdict{}, false
@@ -169,16 +188,12 @@ func (t *Turn) mayBeNext() bool {
 
 // adopt makes the verdict of the guide this host's own; false if this host is concerned, or knows more.
 func (t *Turn) adopt(now time.Time, ask func([]ID) map[ID]Answer, v Verdict, own Blocker) (Verdict, bool) {
-	again := min(v.Again, AskHeld) + lag
-	if v.Again <= 0 { // its look is under way
-		again = min(max(-v.Again, 2*lag), 2*time.Second)
-	}
 	o := v.Obstacle
 	isConcerned := v.Who == t.self || o.Host == t.self || o.Replaces == t.self
 	isUnproven := v.Step > t.step+1 // the hosts that have passed sign nothing, or there is no roll
 	switch {
 	case v.Step == 0:
-		return t.withoutNews(now, own, again), true
+		return t.withoutNews(now, own, AskHeld), true
 	case isConcerned, isUnproven, o.Host == t.guide.id:
 		return Verdict{}, false
 	}
@@ -192,7 +207,7 @@ func (t *Turn) adopt(now time.Time, ask func([]ID) map[ID]Answer, v Verdict, own
 	if h := t.hosts[o.Host]; h != nil && v.Held && h.connected.Equal(now) && h.asked.IsZero() { // only it has the output of its command
 		t.collect(now, ask, []*host{h}, false)
 	}
-	return Verdict{Held: v.Held, Again: again, Who: v.Who, Why: v.Why, Obstacle: o, Step: v.Step}, true
+	return Verdict{Held: v.Held, Again: AskHeld, Who: v.Who, Why: v.Why, Obstacle: o, Step: v.Step}, true
 }
 
 // mayForget reports whether the blocker of the guide may replace this host's own. A guide that is new, or has lost its memory, must not

@@ -92,9 +92,10 @@ type place struct {
 	verdict          Verdict
 
 	dead, earlier bool
-	links         map[ID]time.Duration // until when it is connected to each
-	passes        map[ID]Pass          // of the version that it has looked at
-	roll          []uint64             // the same
+	links         map[ID]time.Duration     // until when it is connected to each
+	passes        map[ID]Pass              // of the version that it has looked at
+	roll          []uint64                 // the same
+	followers     map[*place]time.Duration // since when each waits for a call
 }
 
 type network struct {
@@ -168,7 +169,7 @@ func (n *network) start(h *place) {
 		}
 	}
 	h.turn.Members(members)
-	h.passes, h.roll = map[ID]Pass{}, nil
+	h.passes, h.roll, h.followers = map[ID]Pass{}, nil, map[*place]time.Duration{}
 	if h.earlier {
 		h.turn.members = 0
 	}
@@ -330,7 +331,11 @@ func (n *network) step(i int) {
 		clear(h.passes)
 	}
 	n.setPasses(h)
+	old := h.verdict
 	h.verdict = h.turn.Look(n.clock(), strconv.Itoa(h.has), n.others(h), func(ids []ID) map[ID]Answer { return n.ask(h, ids) })
+	if h.looked != h.has || h.verdict.Outdates(old) {
+		n.callFollowers(h)
+	}
 	h.look, h.looked, h.lookedAt, h.roll = n.now+h.verdict.Again, h.has, n.now, h.turn.Roll()
 	if !h.verdict.Take {
 		return
@@ -340,6 +345,22 @@ func (n *network) step(i int) {
 	if n.writes[h.done-1].effect != good && !h.partial {
 		n.bad[i] = true
 	}
+}
+
+// callFollowers has the followers of a host look at the next tick. A call counts as a question, and may be lost like an answer.
+func (n *network) callFollowers(h *place) {
+	for i := range n.hosts {
+		f := &n.hosts[i]
+		since, follows := h.followers[f]
+		if !follows || n.now-since >= AskHeld {
+			continue
+		}
+		n.questions++
+		if lost := n.lossy && n.r.IntN(10) == 0; !lost && n.connected(h, f) {
+			f.look = min(f.look, n.now+tick)
+		}
+	}
+	clear(h.followers)
 }
 
 // take puts the newest version into the files and starts the commands.
@@ -431,6 +452,9 @@ func (n *network) meet(h, o *place, a Answer) *News {
 	if a.Kind == Healthy && !a.Partial && a.For >= holdFor {
 		h.passes[o.id] = Pass{Host: o.id, Hosts: a.Hosts, At: n.clock()}
 	}
+	if h.turn.SeeksGuide() && o.has == h.has && o.done != o.has {
+		o.followers[h] = n.now
+	}
 	if o.has == h.has && o.looked != o.has && !o.notParticipating && !(n.passive && o == &n.hosts[0]) {
 		return &News{Verdict: &Verdict{}}
 	}
@@ -447,7 +471,7 @@ func (n *network) meet(h, o *place, a Answer) *News {
 	}
 	news := &News{Roll: o.roll}
 	if v := o.verdict; !v.Take {
-		v.Again, v.Obstacle.Silent = v.Again-age, v.Obstacle.Silent+age
+		v.Again, v.Obstacle.Silent = 0, v.Obstacle.Silent+age
 		news.Verdict = &v
 	}
 	return news

@@ -14,7 +14,7 @@ const (
 	lookBeyond  = 2               // so many waiting hosts mark the end of those that have the change
 )
 
-// AskHeld is how often a host asks about a change that is held.
+// AskHeld is how often a host asks about a change that is held, and how often it asks its guide.
 const AskHeld = 15 * time.Second
 
 // state is another host that takes part, as the asking one sees it.

@@ -8864,7 +8864,9 @@ type WaveQuestion struct {
 	// In place of all the above.
 	Erasure *ErasureQuestion `protobuf:"bytes,60,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// With a change, in a network of more than 65 members.
-	Follower      *WaveFollower `protobuf:"bytes,70,opt,name=follower,proto3" json:"follower,omitempty"`
+	Follower *WaveFollower `protobuf:"bytes,70,opt,name=follower,proto3" json:"follower,omitempty"`
+	// In place of all the above, and no question: the asker has other news about the change with this topic. See WaveFollower.follows.
+	NewsAbout     []byte `protobuf:"bytes,71,opt,name=news_about,json=newsAbout,proto3" json:"news_about,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8997,6 +8999,13 @@ func (x *WaveQuestion) GetFollower() *WaveFollower {
 	return nil
 }
 
+func (x *WaveQuestion) GetNewsAbout() []byte {
+	if x != nil {
+		return x.NewsAbout
+	}
+	return nil
+}
+
 // WaveFollower asks for what lets a host wait without asking the first hosts.
 type WaveFollower struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9006,8 +9015,10 @@ type WaveFollower struct {
 	// question about a change.
 	Topic []byte `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	// The number of passes that the asker has. A host that has no more than that sends none.
-	Passes        uint32 `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
-	HasRoll       bool   `protobuf:"varint,4,opt,name=has_roll,json=hasRoll,proto3" json:"has_roll,omitempty"`
+	Passes  uint32 `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
+	HasRoll bool   `protobuf:"varint,4,opt,name=has_roll,json=hasRoll,proto3" json:"has_roll,omitempty"`
+	// The asker relies on the news. If they are outdated within 15 seconds, it wants a message with news_about.
+	Follows       bool `protobuf:"varint,5,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9066,6 +9077,13 @@ func (x *WaveFollower) GetPasses() uint32 {
 func (x *WaveFollower) GetHasRoll() bool {
 	if x != nil {
 		return x.HasRoll
+	}
+	return false
+}
+
+func (x *WaveFollower) GetFollows() bool {
+	if x != nil {
+		return x.Follows
 	}
 	return false
 }
@@ -9138,8 +9156,6 @@ func (x *WaveNews) GetPasses() []*WavePass {
 type WaveVerdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Held  bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
-	// Until it looks again. Negative: that look is under way.
-	AgainMs int64 `protobuf:"varint,2,opt,name=again_ms,json=againMs,proto3" json:"again_ms,omitempty"`
 	// The place of the host that it waits for, and what it says of that host.
 	Who []byte `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	Why string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
@@ -9189,13 +9205,6 @@ func (x *WaveVerdict) GetHeld() bool {
 		return x.Held
 	}
 	return false
-}
-
-func (x *WaveVerdict) GetAgainMs() int64 {
-	if x != nil {
-		return x.AgainMs
-	}
-	return 0
 }
 
 func (x *WaveVerdict) GetWho() []byte {
@@ -13456,7 +13465,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\xd2\x03\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xf1\x03\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -13471,19 +13480,21 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05stops\x18* \x01(\bR\x05stops\x127\n" +
 	"\adeletes\x182 \x01(\v2\x1d.syncagent.v1.DeletesQuestionR\adeletes\x127\n" +
 	"\aerasure\x18< \x01(\v2\x1d.syncagent.v1.ErasureQuestionR\aerasure\x126\n" +
-	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\"p\n" +
+	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\x12\x1d\n" +
+	"\n" +
+	"news_about\x18G \x01(\fR\tnewsAbout\"\x8a\x01\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
 	"\x06passes\x18\x03 \x01(\rR\x06passes\x12\x19\n" +
-	"\bhas_roll\x18\x04 \x01(\bR\ahasRoll\"\x83\x01\n" +
+	"\bhas_roll\x18\x04 \x01(\bR\ahasRoll\x12\x18\n" +
+	"\afollows\x18\x05 \x01(\bR\afollows\"\x83\x01\n" +
 	"\bWaveNews\x123\n" +
 	"\averdict\x18\x01 \x01(\v2\x19.syncagent.v1.WaveVerdictR\averdict\x12\x12\n" +
 	"\x04roll\x18\x02 \x03(\x06R\x04roll\x12.\n" +
-	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\"\xda\x01\n" +
+	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\"\xbf\x01\n" +
 	"\vWaveVerdict\x12\x12\n" +
-	"\x04held\x18\x01 \x01(\bR\x04held\x12\x19\n" +
-	"\bagain_ms\x18\x02 \x01(\x03R\aagainMs\x12\x10\n" +
+	"\x04held\x18\x01 \x01(\bR\x04held\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\fR\x03who\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x12\n" +
 	"\x04step\x18\x05 \x01(\rR\x04step\x126\n" +
