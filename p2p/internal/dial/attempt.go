@@ -31,6 +31,9 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 	if a.Text == "" {
 		a.Text = a.ID.String()
 	}
+	if a.knocks {
+		return d.knockOnly(ctx, a)
+	}
 	r := result{of: a, id: a.ID}
 	if a.ID == "" {
 		if id := d.ConnectedAt(placeOf(a.Addr)); id != "" {

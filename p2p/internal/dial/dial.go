@@ -137,10 +137,14 @@ func (d *Dialer) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case r := <-results:
+			isNews := p.end(r, time.Now())
+			if r.there {
+				break
+			}
 			if r.err == nil && p.isPartial() {
 				d.forgetOutage(r.id)
 			}
-			d.report(r, p.end(r, time.Now()))
+			d.report(r, isNews)
 		case <-d.wake:
 			d.list(p)
 		case <-tick.C:

@@ -12,6 +12,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
 )
 
 const (
@@ -50,6 +52,69 @@ func (d *Dialer) connectOrKnock(ctx context.Context, id peer.ID, byTCP, byQUIC [
 		return true, err
 	}
 	return answered, failure
+}
+
+// knockOnly finds out whether anybody is at the addresses of an attempt, without the cost of a handshake. An attempt that would have dialled
+// QUIC in any case ends with a blind dial.
+func (d *Dialer) knockOnly(ctx context.Context, a attempt) result {
+	byTCP, byQUIC := peeraddr.ByTransport(a.addrs)
+	r := result{of: a, id: a.ID, err: errNoAnswer}
+	knocking, answered := context.WithCancel(ctx)
+	defer answered()
+	tried := make(chan struct{})
+	go func() {
+		defer close(tried)
+		if len(byTCP) > 0 {
+			r.err = d.knockByTCP(knocking, byTCP)
+		}
+		if r.err == nil {
+			answered()
+		}
+	}()
+	byUDP := d.o.Knocker != nil && a.ways != onlyTCP && d.knock(knocking, slices.Concat(byQUIC, missingQUIC(a.addrs)), tried)
+	if byUDP {
+		answered()
+	}
+	<-tried
+	r.there = byUDP || r.err == nil
+	mayDial := len(byQUIC) > 0 && a.ID != "" && (a.ways == allWays || a.ways == knockAndBlind)
+	if !r.there && mayDial && d.connectBlindly(ctx, a.ID, byQUIC, a.blinds) {
+		r.err = nil
+	}
+	return r
+}
+
+// knockByTCP returns nil as soon as one of the addresses takes a connection, which it closes. Otherwise it returns why the others did not.
+func (d *Dialer) knockByTCP(ctx context.Context, addrs []ma.Multiaddr) error {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	failure := errNoAnswer
+	note := func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil:
+			failure = nil
+			end()
+		case failure != nil && ctx.Err() == nil && nethost.Cause(err) != "":
+			failure = err
+		}
+	}
+	for _, a := range addrs {
+		all.Go(func() {
+			places, err := d.Resolve(ctx, a)
+			if err != nil {
+				note(err)
+			}
+			for _, place := range places {
+				all.Go(func() { note(d.o.TCP.Knock(ctx, place)) })
+			}
+		})
+	}
+	all.Wait()
+	return failure
 }
 
 // knock reports whether one of the addresses answers. It goes on for knockFor, and then until the channel is closed.

@@ -37,6 +37,7 @@ type outage struct {
 	fails     int
 	since     time.Time // when the first of them began
 	reported  bool
+	there     bool          // see result
 	inVain    int           // knocks in a row that were answered
 	blinds    int           // blind dials so far
 	slowRest  time.Duration // after the last attempt, if the peer was too slow for it

@@ -12,6 +12,7 @@ type turn int
 const (
 	atOnce   turn = iota // a bootstrap address, or a member that a caller waits for
 	lostLast             // see lostFew
+	returned             // a peer that has answered, see plan.knockFirst
 	queued               // all others
 	turns
 )
@@ -90,7 +91,7 @@ func (p *plan) admit(t turn, ready []attempt, connected int, now time.Time) (due
 		return nil, lookEvery // or until one ends
 	}
 	slices.SortStableFunc(ready, func(a, b attempt) int { return a.state.queueOrder().Compare(b.state.queueOrder()) })
-	if t == lostLast { // only a success is followed by the gap: attempts into a cut cost the others nothing
+	if t != queued { // only a success is followed by the gap: attempts into a cut cost the others nothing
 		if wait := l.gap - now.Sub(p.lastFound); wait > 0 {
 			return nil, wait
 		}

@@ -59,6 +59,7 @@ type attempt struct {
 	ways   ways
 	blinds int  // blind dials of this outage
 	quiet  bool // its failure is no news
+	knocks bool // and begins no handshake, see plan.knockFirst
 
 	// Only the plan uses these.
 	turn  turn
@@ -73,6 +74,7 @@ type result struct {
 	id       peer.ID
 	self     bool // only this agent answered
 	answered bool // a knock got an answer
+	there    bool // an attempt that only knocks has found somebody
 	slow     bool // it has failed although the kernel of the peer took the connection, and held it for long
 	err      error
 }
@@ -149,6 +151,11 @@ func (p *plan) endOutage(key string) {
 // end takes the result of an attempt. It reports whether a peer that the host counts on has now failed for long enough to say so.
 func (p *plan) end(r result, now time.Time) (isNews bool) {
 	st := r.of.state
+	st.there = r.there
+	if r.there { // the dial is due at once
+		st.began = time.Time{}
+		return false
+	}
 	if now.Sub(st.last) > redialReset {
 		st.backoff = redialMin
 	}
@@ -165,7 +172,7 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 	} else {
 		st.fail(st.began, r)
 	}
-	if r.err == nil && r.of.turn == lostLast {
+	if r.err == nil && (r.of.turn == lostLast || r.of.turn == returned) {
 		p.lastFound = now
 	}
 	if st.seemsOff(now) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/peeraddr"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 type world struct {
 	plan      *plan
 	members   []member // in the order of their ranks
+	bootstrap []peeraddr.Target
 	live      map[peer.ID]bool
 	slow      bool // the dead ones take connections
 	connected map[peer.ID]bool
@@ -53,6 +56,8 @@ func (w *world) run(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(w.tick) {
 		w.running = slices.DeleteFunc(w.running, func(a attempt) (ended bool) {
 			switch {
+			case a.knocks && (w.live[a.ID] || w.slow):
+				w.plan.end(result{of: a, there: true}, w.now)
 			case w.live[a.ID]:
 				w.connected[a.ID] = true
 				w.plan.end(result{of: a}, w.now)
@@ -63,7 +68,7 @@ func (w *world) run(d time.Duration) {
 			}
 			return true
 		})
-		due, _ := w.plan.begin(nil, w.connected, w.now)
+		due, _ := w.plan.begin(w.bootstrap, w.connected, w.now)
 		w.running = append(w.running, due...)
 		w.attempts += len(due)
 	}

@@ -105,6 +105,9 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			a.turn = atOnce
 		}
 		a.quiet = a.turn == queued && (settled || !m.isLink) // or a cut would be news for minutes
+		if (isLost || st.fails > 0) && !m.needed && !a.rare {
+			a = p.knockFirst(a, len(connected))
+		}
 		all = append(all, a)
 	}
 	for _, m := range p.members {
@@ -121,6 +124,22 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 		}
 	}
 	return all
+}
+
+// knockFirst divides an attempt at a peer that may be behind a cut. Many such attempts are open at any time, and all would succeed together
+// when the cut ends. So a settled host of a partial network only knocks, and dials the peers that have answered one by one.
+//
+// It also spares every peer that is too slow for a handshake: hundreds of hosts have the same bootstrap hosts, and may have lost the same member.
+func (p *plan) knockFirst(a attempt, connected int) attempt {
+	if !p.isPartial() || !p.isSettled(connected) {
+		return a
+	}
+	a.rest = max(a.rest, a.state.slowRest)
+	a.knocks = !a.state.there
+	if a.state.there {
+		a.turn = returned
+	}
+	return a
 }
 
 // isLost reports whether a member that is not connected was so before, and may be this host's only way to another site. It is not, if the
@@ -165,7 +184,7 @@ func (p *plan) wantedAddresses(bootstrap []peeraddr.Target, connected map[peer.I
 		twice := a.state.seemsOff(now) && !p.isPaced(len(connected)) && p.isDialledAsLink(a)
 		putOff := len(connected) > 0 && p.putsOff(a.state, now)
 		if !twice && !putOff {
-			all = append(all, a)
+			all = append(all, p.knockFirst(a, len(connected)))
 		}
 	}
 	return all, len(connected) == 0 || (fails && !answers)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -97,6 +98,20 @@ func (t TCP) Secured(ctx context.Context, key crypto.PrivKey, to string, proto p
 		return nil, err
 	}
 	return s, endWith(ctx, c)
+}
+
+// Knock returns nil if a connection to host:port is taken within DialTimeout. That costs the host no handshake.
+func (t TCP) Knock(ctx context.Context, to string) error {
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	defer cancel()
+	c, err := t.DialContext(ctx, "tcp", to)
+	if errno, ok := errors.AsType[syscall.Errno](err); ok { // as Cause has it for a dial
+		return errno
+	}
+	if err == nil {
+		_ = c.Close() // nothing is sent on it
+	}
+	return err
 }
 
 // Greets reports whether the host at host:port sends its first byte before ctx's deadline. That costs it no handshake.
