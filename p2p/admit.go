@@ -64,6 +64,7 @@ type admission struct {
 	gate       *gater
 	sessions   *sessionTable
 	rush       *rush
+	isPartial  func() bool
 	dialer     *dial.Dialer
 	book       *addrbook.Book
 	replica    Replica

@@ -152,7 +152,9 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	connected := s != nil && s.role == member
 	untried := t.Peer() == "" && !ad.dialer.HasTried(t)
 	loaded := ad.rush.lasts() || ad.dialer.Busy()
-	early := m.delay < meetSilent || loaded || untried
+	// The dialer of a large network finds out at its own pace whether a stranger is there, or a member that does not know this host.
+	paced := ad.isPartial() && ad.gate.RefusingSince(t.Peer()).IsZero()
+	early := m.delay < meetSilent || loaded || untried || paced
 	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
 		m.schedule(true, time.Now())

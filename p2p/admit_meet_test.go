@@ -34,3 +34,38 @@ func TestMemberThatStartsMeetsAStrangerAtItsBootstrapAddress(t *testing.T) {
 		eventuallyIn(t, meetFirst+7*farLine, shop.node.admission.handshaker.greeted.Load, "they meet without waiting for the dialer")
 	})
 }
+
+// At the end of a cut, every host of a large network would make that handshake with each bootstrap host.
+func TestLargeNetworkLeavesALostBootstrapHostToTheDialer(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 3)
+		policy.Permanent = true
+		near, far := start(t, "near", newFake(keys[0], policy), Options{}), start(t, "far", newFake(keys[1], policy), Options{})
+		synctest.Wait() // until they take connections
+		shop := start(t, "shop", newFake(keys[2], policy), Options{Connections: 1, Bootstrap: []string{hostPortOf(t, near), hostPortOf(t, far)}})
+		for range 10 {
+			eventually(t, func() bool { return shop.node.Connected(far.self) }, "it is connected")
+			simulationOf(t).Set(between([]int{1}, []int{2}), 0)
+			time.Sleep(2 * meetSeldom)
+			simulationOf(t).Set(nil, 0)
+		}
+		if shop.node.admission.handshaker.greeted.Load() {
+			t.Error("a member has got the handshake of strangers")
+		}
+	})
+}
+
+func TestLargeNetworkMeetsAStrangerAtABootstrapAddress(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 3)
+		policy.Permanent = true
+		otherKeys, otherPart := testMembers(t, 1)
+		near, reinstalled := start(t, "near", newFake(keys[0], policy), Options{}), start(t, "far", newFake(otherKeys[0], otherPart), Options{})
+		synctest.Wait() // until they take connections
+		simulationOf(t).Set(between([]int{1}, []int{2}), 0)
+		shop := start(t, "shop", newFake(keys[2], policy), Options{Connections: 1, Bootstrap: []string{hostPortOf(t, near), hostPortOf(t, reinstalled)}})
+		time.Sleep(2 * meetSeldom)
+		simulationOf(t).Set(nil, 0)
+		eventuallyIn(t, healsWithin, shop.node.admission.handshaker.greeted.Load, "they meet")
+	})
+}

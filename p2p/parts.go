@@ -84,8 +84,10 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 		addrs: n.addrs, stages: n.stages, replica: replica, events: events}
 	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
 		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
+	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
+		host: n.host, replica: replica, until: map[record.PublicKey]time.Time{}}
 	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,
-		rush: n.rush, book: book, replica: replica, alarm: o.Alarm, log: log}
+		rush: n.rush, isPartial: n.onDemand.isPartial, book: book, replica: replica, alarm: o.Alarm, log: log}
 	n.founder = &founder{self: me.public, stages: n.stages, admission: n.admission, gate: n.gate, sessions: sessions,
 		handshaker: n.handshaker, waiting: waiting, dialer: n.dialer, net: n.host.Network(), log: log, wake: pause.NewSignal()}
 
@@ -93,8 +95,6 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 	open, seen, syncs := n.streams.open, newSeenBlocks(), new(flow.Lane)
 	n.policies = &policyExchange{self: me.public, open: open, limits: n.limits, replica: replica, log: log, lines: lines,
 		exchanging: make(limits.Semaphore, 1)}
-	n.onDemand = &onDemand{self: me.public, connections: o.Connections, sessions: sessions, book: book, dialer: n.dialer, rush: n.rush,
-		host: n.host, replica: replica, until: map[record.PublicKey]time.Time{}}
 	n.spares = &spares{self: me.id, sessions: sessions, dialer: n.dialer, book: book, isPartial: n.onDemand.isPartial, closePeer: n.closePeer}
 	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
 		book: book, onDemand: n.onDemand, departures: n.departures, life: life, meter: n.meter, replica: replica}
@@ -104,7 +104,7 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
 	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,
 		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log,
-		rush: n.rush, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
+		rush: n.rush, isPartial: n.onDemand.isPartial, stages: n.stages, wake: n.stages.wakeSyncer, past: newPastDigests()}
 	n.broadcaster = &broadcaster{me: me, connections: o.Connections, sessions: sessions, open: open,
 		echoesWithin: n.querier.echoesWithin, syncer: n.syncer, seen: seen, gate: n.gate, meter: n.meter, replica: replica,
 		onDemand: n.onDemand, stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}

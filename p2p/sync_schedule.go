@@ -32,6 +32,7 @@ const (
 	syncRetryMax  = 30 * time.Second
 	gapDelay      = 20 * time.Millisecond // missing blocks may be on their way
 	syncSlice     = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
+	vainRest      = 4                     // times what a sync took that brought nothing, see noteVain
 	sameSlice     = 30 * time.Second      // the same if they have the same blocks
 )
 
@@ -44,25 +45,27 @@ var errSliceOver = errors.New("another peer is next")
 // Its goroutines are run, one for each sync, and a reader for each answer; requests are served on the goroutines of their streams. Only
 // lane and futile have locks. The state for each peer is a syncState, under the lock of the session.
 type syncer struct {
-	sessions *sessionTable
-	open     opener
-	race     flow.Race
-	lane     *flow.Lane // the syncs that hold up the next one; the fetcher waits for them, too
-	seen     *seenBlocks
-	gate     *gater
-	meter    *meter
-	rush     *rush
-	stages   stages
-	replica  Replica
-	stats    *counters
-	alarm    alarmFunc
-	log      *slog.Logger
+	sessions  *sessionTable
+	open      opener
+	race      flow.Race
+	lane      *flow.Lane // the syncs that hold up the next one; the fetcher waits for them, too
+	seen      *seenBlocks
+	gate      *gater
+	meter     *meter
+	rush      *rush
+	isPartial func() bool
+	stages    stages
+	replica   Replica
+	stats     *counters
+	alarm     alarmFunc
+	log       *slog.Logger
 
 	futile  futileSyncs
 	wake    pause.Signal                        // a session may need a sync
 	changed atomic.Int64                        // uptime when the replica got its last block
 	pulled  atomic.Bool                         // a sync has brought a block since takePulled
 	ended   atomic.Pointer[time.Time]           // the last sync; nil: there was none
+	rested  atomic.Int64                        // uptime until which syncs rest, see noteVain
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
 }
@@ -253,11 +256,21 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 
 // restLeft returns how long a sync has to wait that only a hint has asked for.
 func (sy *syncer) restLeft() time.Duration {
-	ended := sy.ended.Load()
-	if ended == nil || !sy.rush.lasts() {
-		return 0
+	left := max(0, time.Duration(sy.rested.Load())-uptime())
+	if ended := sy.ended.Load(); ended != nil && sy.rush.lasts() {
+		left = max(left, sy.rush.rest()-time.Since(*ended))
 	}
-	return max(0, sy.rush.rest()-time.Since(*ended))
+	return left
+}
+
+// noteVain takes the time of a sync that has brought nothing. In an overloaded network, digests are outdated when they arrive, and each would
+// start a sync whose cost grows with the members. Between idle hosts, the rest is a few milliseconds.
+func (sy *syncer) noteVain(s *session, took time.Duration) {
+	if !sy.isPartial() || s.line.Slow() {
+		return
+	}
+	until := uptime() + min(vainRest*took, syncEvery)
+	sy.rested.Store(max(sy.rested.Load(), int64(until)))
 }
 
 // shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can
@@ -328,6 +341,9 @@ func later(a, b time.Time) time.Time {
 func (sy *syncer) noteSync(s *session, r synced, err error) {
 	now := time.Now()
 	sy.ended.Store(&now)
+	if r.blocks == 0 && err == nil {
+		sy.noteVain(s, uptime()-r.began)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.syncing = false

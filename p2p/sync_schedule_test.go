@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -175,6 +176,32 @@ func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 			t.Error("a peer that stays behind needs no sync, or an equal one does")
 		}
 	})
+}
+
+func TestSlowSyncThatBringsNothingRestsOnlyInALargeNetwork(t *testing.T) {
+	const took = 2 * time.Second
+	for name, c := range map[string]struct {
+		partial bool
+		blocks  int
+		err     error
+		want    time.Duration
+	}{
+		"in vain":          {partial: true, want: vainRest * took},
+		"a small network":  {},
+		"it brings blocks": {partial: true, blocks: 1},
+		"it ends in a cut": {partial: true, err: errSliceOver},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			r := newFake(testKey(t), nil)
+			sy := &syncer{replica: r, isPartial: func() bool { return c.partial }, stats: newCounters(), log: slog.New(slog.DiscardHandler)}
+			outcome := synced{began: uptime(), blocks: c.blocks}
+			time.Sleep(took)
+			sy.noteSync(newSession(record.PublicKey{1}, member), outcome, c.err)
+			if rest := sy.restLeft(); rest != c.want {
+				t.Errorf("%s: the next sync rests for %s", name, rest)
+			}
+		})
+	}
 }
 
 func TestSyncYieldsLaterToAPeerWithTheSameBlocks(t *testing.T) {
