@@ -11,6 +11,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/testslow"
 	"syncagent/p2p"
+	"syncagent/sync/wave"
 )
 
 // The tests here have 70 members, so that hosts follow each other. Only six run, and each is connected to the two beside it.
@@ -99,6 +100,27 @@ func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFollowersAreCalledAndNeedNotKeepAsking(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, kind := range map[string]hostKind{"in the agent": {rollback: true}, "as a service": {rollback: true, service: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			largeNetwork{every: 1}.run(t, kind, func(w *world) {
+				w.write(map[string]string{"site": "better"})
+				time.Sleep(wave.AskHeld)
+				w.wantCurrent(w.hosts...)
+				guide := w.hosts[len(w.hosts)-2]
+				guide.mu.Lock()
+				defer guide.mu.Unlock()
+				if asked := len(guide.askedBy); asked > 3 { // for its first verdict, the first step, and the last one
+					w.t.Errorf("a guide was asked %d times", asked)
+				}
+			})
+		})
+	}
 }
 
 func TestG14_RefusalOutlivesItsHostAmongFollowers(t *testing.T) {

@@ -137,3 +137,41 @@ func TestG14_FollowerWaitsForHostsOfTheRollThatItHasNeverMet(t *testing.T) {
 		t.Errorf("takes the change: %t, waits for host %d", v.Take, v.Who[0])
 	}
 }
+
+func TestFirstHostOfALargeNetworkAsksEachMemberOnce(t *testing.T) {
+	t.Parallel()
+	f := newFollower("1", "all")
+	f.turn.self = ID{}
+	questions := 0
+	var v Verdict
+	for ; !v.Take && questions < 1000; f.now = f.now.Add(v.Again) {
+		v = f.turn.Look(f.now, "change", nil, func(ids []ID) map[ID]Answer {
+			questions += len(ids)
+			return nil
+		})
+	}
+	if questions != f.turn.members {
+		t.Errorf("%d questions to %d members", questions, f.turn.members)
+	}
+}
+
+func TestFollowersHearAtOnceOfAllButTheNextHostInTheWay(t *testing.T) {
+	t.Parallel()
+	old := Verdict{Step: 2, Who: ID{2}, Why: "is trying it", Obstacle: Blocker{Host: ID{2}}}
+	for name, change := range map[string]func(*Verdict){
+		"": func(v *Verdict) {
+			v.Who, v.Obstacle, v.Again = ID{3}, Blocker{Host: ID{3}, Silent: time.Second}, time.Second
+		},
+		"its turn":    func(v *Verdict) { v.Take = true },
+		"a new step":  func(v *Verdict) { v.Step++ },
+		"it is held":  func(v *Verdict) { v.Held = true },
+		"a refusal":   func(v *Verdict) { v.Obstacle.Refused = true },
+		"a lost host": func(v *Verdict) { v.Obstacle.Exposed = true },
+	} {
+		v := old
+		change(&v)
+		if v.Outdates(old) != (name != "") {
+			t.Errorf("%q: followers are called: %t", name, v.Outdates(old))
+		}
+	}
+}
