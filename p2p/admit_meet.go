@@ -157,7 +157,7 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 	early := m.delay < meetSilent || loaded || untried || paced
 	aboutTo := early && len(ad.sessions.sorted()) > 0 && (t.Peer() == "" || ad.gate.IsMember(t.Peer())) // the dialer is at it
 	if (connected || aboutTo) && len(places) == 1 {
-		m.schedule(true, time.Now())
+		m.schedule(connected || !paced, time.Now())
 		return
 	}
 	// A handshake makes both hosts publish a block. So a known member gets none until the dialer has tried this address.

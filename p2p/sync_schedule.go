@@ -264,7 +264,7 @@ func (sy *syncer) restLeft() time.Duration {
 }
 
 // noteVain takes the time of a sync that has brought nothing. In an overloaded network, digests are outdated when they arrive, and each would
-// start a sync whose cost grows with the members. Between idle hosts, the rest is a few milliseconds.
+// start a sync whose cost grows with the members. Between idle hosts, the rest is a dozen round trips.
 func (sy *syncer) noteVain(s *session, took time.Duration) {
 	if !sy.isPartial() || s.line.Slow() {
 		return

@@ -262,7 +262,8 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.looked == nil && (g.called || !now.Before(g.last.until)) {
+	isDue := !now.Before(g.last.until) || (g.called && !g.last.Take)
+	if g.looked == nil && isDue {
 		g.called = false
 		g.startLook(change, awaited)
 	}
@@ -301,7 +302,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	g.last = decision{Turn: mirror.Turn{Take: true}, at: now}
 	if change != "" {
 		g.last.Turn = mirror.Turn{Why: "it has just come"}
-		g.news.replace(news{topic: g.topic(awaited), change: awaited, at: now})
+		g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now})
 		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	}
 	return nil

@@ -3,6 +3,7 @@ package mirrors
 import (
 	"bytes"
 	"context"
+	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -13,42 +14,69 @@ import (
 // A guide calls its followers when it has other news, so they need not keep asking. A call only makes a gate look earlier. If it is lost,
 // the gate looks after wave.AskHeld.
 
-// replace puts other news in place, and has the followers called if that matters to them.
-func (n *news) replace(next news) {
-	next.outdated = n.outdated
-	if n.outdated != nil && (!bytes.Equal(n.topic, next.topic) || next.verdict.Outdates(n.verdict)) {
-		close(n.outdated)
-		next.outdated = nil
-	}
-	if next.outdated == nil {
-		next.outdated = make(chan struct{})
-	}
-	*n = next
+// followers are the hosts that wait for the news of a gate to be outdated. It is safe for concurrent use.
+type followers struct {
+	mu     sync.Mutex
+	asked  map[record.PublicKey]time.Time
+	called bool
 }
 
-// handOn returns the message with the news for a host, and calls it once if it follows them and they become outdated. It returns nil for nil.
+// add returns false if it is too late.
+func (f *followers) add(host record.PublicKey) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.asked[host] = time.Now()
+	return !f.called
+}
+
+// end returns the hosts to call. One that has not asked again in time follows another guide, or is off.
+func (f *followers) end() (hosts []record.PublicKey) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.called = true
+	for host, at := range f.asked {
+		if time.Since(at) < wave.AskHeld {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// replaceNews calls the followers if the change matters to them. The caller holds mu.
+func (g *waveGate) replaceNews(next news) {
+	old := g.news
+	isSame := old.followers != nil && bytes.Equal(old.topic, next.topic) && !next.verdict.Outdates(old.verdict)
+	g.news = next
+	if isSame {
+		g.news.followers = old.followers
+		return
+	}
+	g.news.followers = &followers{asked: map[record.PublicKey]time.Time{}}
+	if old.followers != nil {
+		g.call(old.followers.end(), old.topic)
+	}
+}
+
+// handOn returns the message with the news for a host, which is called later if it follows them. It returns nil for nil.
 func (n *waveNetwork) handOn(news *news, host record.PublicKey, follower *apiv1.WaveFollower) *apiv1.WaveNews {
 	if news == nil {
 		return nil
 	}
-	if follower.GetFollows() && !news.verdict.Take {
-		topic, outdated := news.topic, news.outdated
-		n.start(func(ctx context.Context) {
-			select {
-			case <-outdated:
-				n.call(ctx, host, topic)
-			case <-time.After(wave.AskHeld):
-			case <-ctx.Done():
-			}
-		})
+	if follower.GetFollows() && !news.verdict.Take && !news.followers.add(host) {
+		n.call([]record.PublicKey{host}, news.topic)
 	}
 	return news.message(follower)
 }
 
-func (n *waveNetwork) call(ctx context.Context, host record.PublicKey, topic []byte) {
-	ctx, cancel := n.forQuestion(ctx, host)
-	defer cancel()
-	_, _ = n.send(ctx, host, &apiv1.WaveQuestion{NewsAbout: topic})
+// call does not block.
+func (n *waveNetwork) call(hosts []record.PublicKey, topic []byte) {
+	for _, host := range hosts {
+		n.start(func(ctx context.Context) {
+			ctx, cancel := n.forQuestion(ctx, host)
+			defer cancel()
+			_, _ = n.send(ctx, host, &apiv1.WaveQuestion{NewsAbout: topic})
+		})
+	}
 }
 
 // takeCall has the gates look again that wait with a change. That of a service does so at its next report, within a second.
@@ -68,7 +96,7 @@ func (s *Set) takeCall(topic []byte) {
 func (g *waveGate) takeCall(topic []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.change != "" && !g.news.verdict.Take && bytes.Equal(g.news.topic, topic) {
+	if g.change != "" && bytes.Equal(g.news.topic, topic) {
 		g.called = true
 		g.wake.Notify()
 	}

@@ -32,7 +32,7 @@ type news struct {
 	roll    []uint64
 	passes  []*apiv1.WavePass
 
-	outdated chan struct{} // closed when followers must ask again, see waves_calls.go
+	followers *followers // see waves_calls.go
 }
 
 // topic names a change, and all else that the verdict on it depends on. The caller holds mu.
@@ -71,7 +71,7 @@ func (g *waveGate) setNews(change string, n news) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if change == g.change {
-		g.news.replace(n)
+		g.replaceNews(n)
 	}
 }
 

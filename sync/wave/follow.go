@@ -116,7 +116,7 @@ func (h *host) lacksChange() bool {
 
 // isPatient reports whether to wait for a guide that is slow or behind, rather than to add to the load of the first hosts.
 func (t *Turn) isPatient(now time.Time) bool {
-	return now.Sub(t.since) < before || now.Sub(t.guided) < before
+	return now.Sub(t.since) < before || now.Sub(t.guided) < AskHeld+before
 }
 
 // nextGuide returns the host to ask next; nil if there is none. It prefers the last guide, and then the earliest neighbour, through which

@@ -175,3 +175,16 @@ func TestFollowersHearAtOnceOfAllButTheNextHostInTheWay(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerWaitsForAGuideThatIsSlowOnce(t *testing.T) {
+	t.Parallel()
+	f := newFollower("1", "all")
+	f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1}}}
+	f.now = f.now.Add(f.look().Again)
+	f.turn.Look(f.now, "change", []ID{guideID}, func(ids []ID) map[ID]Answer {
+		if ids[0] != guideID {
+			t.Errorf("the follower asks host %d", ids[0][0])
+		}
+		return nil
+	})
+}

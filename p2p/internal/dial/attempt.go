@@ -31,9 +31,6 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 	if a.Text == "" {
 		a.Text = a.ID.String()
 	}
-	if a.knocks {
-		return d.knockOnly(ctx, a)
-	}
 	r := result{of: a, id: a.ID}
 	if a.ID == "" {
 		if id := d.ConnectedAt(placeOf(a.Addr)); id != "" {
@@ -41,6 +38,11 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 			r.id = id
 			return r
 		}
+	}
+	if a.knocks {
+		return d.knockOnly(ctx, a)
+	}
+	if a.ID == "" {
 		r.id = d.memberAt(a.Target)
 		if r.id == "" {
 			return d.probeAndConnect(ctx, a)

@@ -26,6 +26,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
@@ -166,6 +167,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.list(p)
 		default:
 		}
+		d.noteCallers(p)
 		p.load = d.took.load(d.o.Rush(), time.Now())
 		p.others = d.o.Members() - 1
 		var due []attempt
@@ -223,6 +225,22 @@ func (d *Dialer) connected() map[peer.ID]bool {
 		set[id] = true
 	}
 	return set
+}
+
+// noteCallers tells the plan of a partial network which side has made each connection.
+func (d *Dialer) noteCallers(p *plan) {
+	if !p.isPartial() {
+		return
+	}
+	conns := d.o.Host.Network().Conns()
+	for _, c := range conns {
+		p.callers[c.RemotePeer()] = true
+	}
+	for _, c := range conns { // a pair may have one of each
+		if c.Stat().Direction == network.DirOutbound {
+			delete(p.callers, c.RemotePeer())
+		}
+	}
 }
 
 // report logs the result of an attempt, and remembers why a peer could not be reached, until it can.

@@ -57,7 +57,15 @@ func (d *Dialer) connectOrKnock(ctx context.Context, id peer.ID, byTCP, byQUIC [
 // knockOnly finds out whether anybody is at the addresses of an attempt, without the cost of a handshake. An attempt that would have dialled
 // QUIC in any case ends with a blind dial.
 func (d *Dialer) knockOnly(ctx context.Context, a attempt) result {
-	byTCP, byQUIC := peeraddr.ByTransport(a.addrs)
+	addrs := a.addrs
+	if a.Addr == nil { // hosts share some addresses, such as that of Docker's bridge
+		own := peeraddr.Expand(d.o.Host.Network().ListenAddresses())
+		addrs = slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return slices.ContainsFunc(own, a.Equal) })
+	}
+	if len(addrs) == 0 { // a dial says why it fails
+		return result{of: a, there: true}
+	}
+	byTCP, byQUIC := peeraddr.ByTransport(addrs)
 	r := result{of: a, id: a.ID, err: errNoAnswer}
 	knocking, answered := context.WithCancel(ctx)
 	defer answered()
@@ -71,7 +79,8 @@ func (d *Dialer) knockOnly(ctx context.Context, a attempt) result {
 			answered()
 		}
 	}()
-	byUDP := d.o.Knocker != nil && a.ways != onlyTCP && d.knock(knocking, slices.Concat(byQUIC, missingQUIC(a.addrs)), tried)
+	mayUseUDP := d.o.Knocker != nil && (a.ways != onlyTCP || len(byTCP) == 0)
+	byUDP := mayUseUDP && d.knock(knocking, slices.Concat(byQUIC, missingQUIC(addrs)), tried)
 	if byUDP {
 		answered()
 	}

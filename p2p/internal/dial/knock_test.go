@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -63,6 +66,51 @@ func TestSettledHostOfAPartialNetworkSparesAnOverloadedBootstrapHost(t *testing.
 	}
 }
 
+func TestG11_SlowMemberIsDialledSteadilyByTheSideThatMadeTheConnection(t *testing.T) {
+	const watched = 20 * time.Minute
+	for _, isCaller := range []bool{false, true} {
+		w := settledWorld()
+		gateway := &w.members[100]
+		gateway.met, w.plan.callers[gateway.id] = 1, isCaller
+		w.slow, w.tick = true, time.Second
+		w.run(watched)
+		if steady := int(watched / (silentFor + redialMax + w.tick)); (w.attempts < steady) != isCaller {
+			t.Errorf("it has called: %t; %d attempts", isCaller, w.attempts)
+		}
+	}
+}
+
+func TestG11_FalseAnswersHoldUpNoBootstrapHost(t *testing.T) {
+	for _, after := range []time.Duration{10 * time.Second, 10 * time.Minute} {
+		w, lost := cutOffWorld()
+		w.proxied = map[peer.ID]bool{}
+		for i := 200; i < 230; i++ {
+			w.members[i].met, w.proxied[w.members[i].id] = 1, true
+		}
+		w.run(after)
+		w.revive(lost[:1])
+		w.run(stallSettled + time.Second)
+		if !w.connected[lost[0].id] {
+			t.Errorf("after %s it is not connected", after)
+		}
+	}
+}
+
+// listeningHost only knows where it listens.
+type listeningHost struct {
+	host.Host
+	at []ma.Multiaddr
+}
+
+func (h listeningHost) Network() network.Network { return listeningNetwork{at: h.at} }
+
+type listeningNetwork struct {
+	network.Network
+	at []ma.Multiaddr
+}
+
+func (n listeningNetwork) ListenAddresses() []ma.Multiaddr { return n.at }
+
 func TestKnockFindsAListenerAndNamesARefusal(t *testing.T) {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -72,7 +120,13 @@ func TestKnockFindsAListenerAndNamesARefusal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, a := &Dialer{}, attempt{addrs: []ma.Multiaddr{at}, knocks: true}
+	other := ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
+	d, a := &Dialer{}, attempt{Target: peeraddr.Target{ID: "peer"}, addrs: []ma.Multiaddr{at, other}, ways: tcpAndKnock, knocks: true}
+	d.o.Host = listeningHost{at: []ma.Multiaddr{at}}
+	if r := d.try(t.Context(), a); r.there {
+		t.Error("this host has answered its own knock")
+	}
+	d.o.Host = listeningHost{}
 	if r := d.try(t.Context(), a); !r.there {
 		t.Errorf("the listener is not found: %v", r.err)
 	}

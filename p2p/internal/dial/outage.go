@@ -38,6 +38,7 @@ type outage struct {
 	since     time.Time // when the first of them began
 	reported  bool
 	there     bool          // see result
+	misled    bool          // the dial after an answer has failed, so answers mean nothing: a proxy may give them
 	inVain    int           // knocks in a row that were answered
 	blinds    int           // blind dials so far
 	slowRest  time.Duration // after the last attempt, if the peer was too slow for it
@@ -50,6 +51,7 @@ func (o *outage) fail(began time.Time, r result) {
 		o.since = began
 	}
 	o.fails++
+	o.misled = o.misled || r.of.turn == returned
 	if r.slow {
 		bound := min(2*max(o.slowRest, slowAfter), slowRestMost)
 		o.slowRest = bound*2/3 + rand.N(bound/3)

@@ -90,7 +90,7 @@ func (p *plan) admit(t turn, ready []attempt, connected int, now time.Time) (due
 	if free <= 0 {
 		return nil, lookEvery // or until one ends
 	}
-	slices.SortStableFunc(ready, func(a, b attempt) int { return a.state.queueOrder().Compare(b.state.queueOrder()) })
+	slices.SortStableFunc(ready, inQueueOrder)
 	if t != queued { // only a success is followed by the gap: attempts into a cut cost the others nothing
 		if wait := l.gap - now.Sub(p.lastFound); wait > 0 {
 			return nil, wait
@@ -108,6 +108,16 @@ func (p *plan) admit(t turn, ready []attempt, connected int, now time.Time) (due
 	}
 	p.lastQueued = now
 	return ready[:1], l.gap
+}
+
+func inQueueOrder(a, b attempt) int {
+	switch {
+	case a.mayWait == b.mayWait:
+		return a.state.queueOrder().Compare(b.state.queueOrder())
+	case a.mayWait:
+		return +1
+	}
+	return -1
 }
 
 // queueOrder orders the attempts that are due. First attempts go first, and keep their random order: if the member that is known longest

@@ -30,6 +30,7 @@ type plan struct {
 	refusingSince func(peer.ID) time.Time
 
 	isMember map[peer.ID]bool
+	callers  map[peer.ID]bool  // the last connection with it came from its side
 	members  []member          // those with an address, first the one that was connected most recently
 	states   map[string]*state // by bootstrap text or peer ID
 
@@ -62,10 +63,11 @@ type attempt struct {
 	knocks bool // and begins no handshake, see plan.knockFirst
 
 	// Only the plan uses these.
-	turn  turn
-	rest  time.Duration // since the last attempt, at least
-	rare  bool          // see unproven.go
-	state *state
+	turn    turn
+	rest    time.Duration // since the last attempt, at least
+	mayWait bool          // behind the others of its turn
+	rare    bool          // see unproven.go
+	state   *state
 }
 
 // result is how an attempt ended.
@@ -80,7 +82,10 @@ type result struct {
 }
 
 func newPlan(connections, links int, refusingSince func(peer.ID) time.Time) *plan {
-	return &plan{connections: connections, links: links, refusingSince: refusingSince, isMember: map[peer.ID]bool{}, states: map[string]*state{}}
+	return &plan{
+		connections: connections, links: links, refusingSince: refusingSince,
+		isMember: map[peer.ID]bool{}, callers: map[peer.ID]bool{}, states: map[string]*state{},
+	}
 }
 
 // size returns the number of other members, with or without a known address.

@@ -27,7 +27,8 @@ type world struct {
 	members   []member // in the order of their ranks
 	bootstrap []peeraddr.Target
 	live      map[peer.ID]bool
-	slow      bool // the dead ones take connections
+	slow      bool             // the dead ones take connections
+	proxied   map[peer.ID]bool // dead, but something answers a knock
 	connected map[peer.ID]bool
 	now       time.Time
 	tick      time.Duration
@@ -56,7 +57,7 @@ func (w *world) run(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(w.tick) {
 		w.running = slices.DeleteFunc(w.running, func(a attempt) (ended bool) {
 			switch {
-			case a.knocks && (w.live[a.ID] || w.slow):
+			case a.knocks && (w.live[a.ID] || w.slow || w.proxied[a.ID]):
 				w.plan.end(result{of: a, there: true}, w.now)
 			case w.live[a.ID]:
 				w.connected[a.ID] = true

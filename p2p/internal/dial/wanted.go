@@ -3,6 +3,7 @@ package dial
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -50,6 +51,7 @@ func (p *plan) setMembers(all []member) {
 	for _, m := range all {
 		p.isMember[m.id] = true
 	}
+	maps.DeleteFunc(p.callers, func(id peer.ID, _ bool) bool { return !p.isMember[id] })
 	all = slices.DeleteFunc(all, func(m member) bool { return len(m.addrs) == 0 })
 	slices.SortFunc(all, func(a, b member) int { return bytes.Compare(a.rank[:], b.rank[:]) })
 	for i := range all {
@@ -129,15 +131,21 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 // knockFirst divides an attempt at a peer that may be behind a cut. Many such attempts are open at any time, and all would succeed together
 // when the cut ends. So a settled host of a partial network only knocks, and dials the peers that have answered one by one.
 //
-// It also spares every peer that is too slow for a handshake: hundreds of hosts have the same bootstrap hosts, and may have lost the same member.
+// It also spares a peer that is too slow for a handshake, if hundreds may be dialling it: a bootstrap host, or one that has called them all.
+// That delays the end of no cut by much. Some host of a site is always about to dial its bootstrap hosts, and a caller calls again.
 func (p *plan) knockFirst(a attempt, connected int) attempt {
 	if !p.isPartial() || !p.isSettled(connected) {
 		return a
 	}
-	a.rest = max(a.rest, a.state.slowRest)
-	a.knocks = !a.state.there
-	if a.state.there {
-		a.turn = returned
+	if a.turn != lostLast || p.callers[a.ID] {
+		a.rest = max(a.rest, a.state.slowRest)
+	}
+	switch {
+	case a.state.misled:
+	case a.state.there:
+		a.turn, a.mayWait = returned, a.turn == queued
+	default:
+		a.knocks = true
 	}
 	return a
 }

@@ -23,6 +23,7 @@ import (
 // The time limits of an attempt to connect.
 const (
 	DialTimeout    = 15 * time.Second // for a host that answers: the transports give up one that says nothing after 5 s
+	knockTimeout   = 5 * time.Second  // as the transports
 	connectTimeout = 3 * time.Second  // for a connection: a host that takes one has DialTimeout to answer on it
 )
 
@@ -100,9 +101,9 @@ func (t TCP) Secured(ctx context.Context, key crypto.PrivKey, to string, proto p
 	return s, endWith(ctx, c)
 }
 
-// Knock returns nil if a connection to host:port is taken within DialTimeout. That costs the host no handshake.
+// Knock returns nil if a connection to host:port is taken. That costs the host no handshake.
 func (t TCP) Knock(ctx context.Context, to string) error {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
 	defer cancel()
 	c, err := t.DialContext(ctx, "tcp", to)
 	if errno, ok := errors.AsType[syscall.Errno](err); ok { // as Cause has it for a dial
