@@ -27,8 +27,8 @@ func (d *Dialer) ConnectAt(ctx context.Context, id peer.ID, at ma.Multiaddr) err
 
 // orByQUIC calls dial. If that hangs, it also dials QUIC wherever the addresses have only TCP.
 func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, dial func() error) error {
-	more := missingQUIC(addrs)
-	if len(more) == 0 || d.o.TCP.Dial != nil { // a network in memory must not get a real socket
+	more := d.moreQUIC(addrs)
+	if len(more) == 0 {
 		return dial()
 	}
 	hanging, returned := context.WithCancel(ctx)
@@ -45,6 +45,14 @@ func (d *Dialer) orByQUIC(ctx context.Context, id peer.ID, addrs []ma.Multiaddr,
 		return nil
 	}
 	return err
+}
+
+// moreQUIC is missingQUIC, except in a network in memory, which must not get a real socket.
+func (d *Dialer) moreQUIC(addrs []ma.Multiaddr) []ma.Multiaddr {
+	if d.o.TCP.Dial != nil {
+		return nil
+	}
+	return missingQUIC(addrs)
 }
 
 // missingQUIC returns an address for QUIC for each host that has only one for TCP.

@@ -79,8 +79,9 @@ func (d *Dialer) knockOnly(ctx context.Context, a attempt) result {
 			answered()
 		}
 	}()
-	mayUseUDP := d.o.Knocker != nil && (a.ways != onlyTCP || len(byTCP) == 0)
-	byUDP := mayUseUDP && d.knock(knocking, slices.Concat(byQUIC, missingQUIC(addrs)), tried)
+	forUDP := slices.Concat(byQUIC, d.moreQUIC(addrs))
+	mayUseUDP := d.o.Knocker != nil && len(forUDP) > 0 && (a.ways != onlyTCP || len(byTCP) == 0)
+	byUDP := mayUseUDP && d.knock(knocking, forUDP, tried)
 	if byUDP {
 		answered()
 	}
