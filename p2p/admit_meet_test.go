@@ -45,6 +45,7 @@ func TestLargeNetworkLeavesALostBootstrapHostToTheDialer(t *testing.T) {
 		shop := start(t, "shop", newFake(keys[2], policy), Options{Connections: 1, Bootstrap: []string{hostPortOf(t, near), hostPortOf(t, far)}})
 		for range 10 {
 			eventually(t, func() bool { return shop.node.Connected(far.self) }, "it is connected")
+			time.Sleep(time.Second) // a connection that ends before its hello counts as refused
 			simulationOf(t).Set(between([]int{1}, []int{2}), 0)
 			time.Sleep(2 * meetSeldom)
 			simulationOf(t).Set(nil, 0)

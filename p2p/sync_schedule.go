@@ -65,7 +65,7 @@ type syncer struct {
 	changed atomic.Int64                        // uptime when the replica got its last block
 	pulled  atomic.Bool                         // a sync has brought a block since takePulled
 	ended   atomic.Pointer[time.Time]           // the last sync; nil: there was none
-	rested  atomic.Int64                        // uptime until which syncs rest, see noteVain
+	rested  atomic.Pointer[time.Time]           // the end of the rest, see noteVain; nil: there was none
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
 }
@@ -256,7 +256,10 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 
 // restLeft returns how long a sync has to wait that only a hint has asked for.
 func (sy *syncer) restLeft() time.Duration {
-	left := max(0, time.Duration(sy.rested.Load())-uptime())
+	var left time.Duration
+	if rested := sy.rested.Load(); rested != nil {
+		left = max(0, time.Until(*rested))
+	}
 	if ended := sy.ended.Load(); ended != nil && sy.rush.lasts() {
 		left = max(left, sy.rush.rest()-time.Since(*ended))
 	}
@@ -269,8 +272,10 @@ func (sy *syncer) noteVain(s *session, took time.Duration) {
 	if !sy.isPartial() || s.line.Slow() {
 		return
 	}
-	until := uptime() + min(vainRest*took, syncEvery)
-	sy.rested.Store(max(sy.rested.Load(), int64(until)))
+	until := time.Now().Add(min(vainRest*took, syncEvery))
+	if rested := sy.rested.Load(); rested == nil || until.After(*rested) {
+		sy.rested.Store(&until)
+	}
 }
 
 // shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can

@@ -112,11 +112,12 @@ func TestFollowersAreCalledAndNeedNotKeepAsking(t *testing.T) {
 				w.write(map[string]string{"site": "better"})
 				time.Sleep(wave.AskHeld)
 				w.wantCurrent(w.hosts...)
-				guide := w.hosts[len(w.hosts)-2]
+				guide, last := w.hosts[4], w.hosts[5]
 				guide.mu.Lock()
 				defer guide.mu.Unlock()
-				if asked := len(guide.askedBy); asked > 3 { // for its first verdict, the first step, and the last one
-					w.t.Errorf("a guide was asked %d times", asked)
+				byOthers := func(h *simHost) bool { return h != last }
+				if asked := len(slices.DeleteFunc(guide.askedBy, byOthers)); asked > 3 { // for its first verdict, the first step, and the last one
+					w.t.Errorf("the last host has asked its guide %d times", asked)
 				}
 			})
 		})

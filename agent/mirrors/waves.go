@@ -262,8 +262,10 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	isDue := !now.Before(g.last.until) || (g.called && !g.last.Take)
-	if g.looked == nil && isDue {
+	if soon := g.last.at.Add(callGap); g.called && !g.last.Take && soon.Before(g.last.until) {
+		g.last.until = soon
+	}
+	if g.looked == nil && !now.Before(g.last.until) {
 		g.called = false
 		g.startLook(change, awaited)
 	}

@@ -14,6 +14,9 @@ import (
 // A guide calls its followers when it has other news, so they need not keep asking. A call only makes a gate look earlier. If it is lost,
 // the gate looks after wave.AskHeld.
 
+// callGap is the least time from one look to the next that a call brings about.
+const callGap = 100 * time.Millisecond
+
 // followers are the hosts that wait for the news of a gate to be outdated. It is safe for concurrent use.
 type followers struct {
 	mu     sync.Mutex

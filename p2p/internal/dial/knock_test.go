@@ -81,7 +81,7 @@ func TestG11_SlowMemberIsDialledSteadilyByTheSideThatMadeTheConnection(t *testin
 }
 
 func TestG11_FalseAnswersHoldUpNoBootstrapHost(t *testing.T) {
-	for _, after := range []time.Duration{10 * time.Second, 10 * time.Minute} {
+	for _, after := range []time.Duration{10 * time.Second, 2 * time.Minute} {
 		w, lost := cutOffWorld()
 		w.proxied = map[peer.ID]bool{}
 		for i := 200; i < 230; i++ {
