@@ -43,15 +43,15 @@ func TestLargeNetworkLeavesALostBootstrapHostToTheDialer(t *testing.T) {
 		near, far := start(t, "near", newFake(keys[0], policy), Options{}), start(t, "far", newFake(keys[1], policy), Options{})
 		synctest.Wait() // until they take connections
 		shop := start(t, "shop", newFake(keys[2], policy), Options{Connections: 1, Bootstrap: []string{hostPortOf(t, near), hostPortOf(t, far)}})
-		for range 10 {
-			eventually(t, func() bool { return shop.node.Connected(far.self) }, "it is connected")
-			time.Sleep(time.Second) // a connection that ends before its hello counts as refused
-			simulationOf(t).Set(between([]int{1}, []int{2}), 0)
-			time.Sleep(2 * meetSeldom)
-			simulationOf(t).Set(nil, 0)
-		}
-		if shop.node.admission.handshaker.greeted.Load() {
-			t.Error("a member has got the handshake of strangers")
+		time.Sleep(time.Minute)
+		simulationOf(t).Set(between([]int{1}, []int{2}), 0)
+		eventuallyIn(t, time.Minute, func() bool { return !shop.node.Connected(far.self) }, "it is lost")
+		for _, target := range shop.node.gate.Bootstrap() {
+			began := time.Now()
+			shop.node.admission.meetAt(t.Context(), target, &meeting{delay: meetSilent})
+			if waited := time.Since(began); waited > 0 {
+				t.Errorf("it has called %s, and waited for %s", target.Text, waited)
+			}
 		}
 	})
 }
