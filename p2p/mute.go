@@ -3,6 +3,10 @@ package p2p
 import (
 	"log/slog"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/p2p/internal/dial"
 )
 
 // toggleMute lets a member become mute (see watch), or ends that. To all other parts, the member has left or has returned.
@@ -40,4 +44,12 @@ func (n *Node) unmute(s *session) {
 	s.fetchSignal.Notify()
 	s.chunkSignal.Notify()
 	n.events.info("peer answers again", s.id)
+}
+
+// whyAbsent returns why a peer is not connected, or "" if nothing is known to be in the way. Nobody dials a mute one, so no dial has failed.
+func whyAbsent(sessions *sessionTable, dialer *dial.Dialer, id peer.ID) string {
+	if s := sessions.of(id); s != nil && s.mute.Load() {
+		return errNoAnswer.Error()
+	}
+	return dialer.Failure(id)
 }

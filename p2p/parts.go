@@ -96,7 +96,9 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 	n.policies = &policyExchange{self: me.public, open: open, limits: n.limits, replica: replica, log: log, lines: lines,
 		exchanging: make(limits.Semaphore, 1)}
 	n.spares = &spares{self: me.id, sessions: sessions, dialer: n.dialer, book: book, isPartial: n.onDemand.isPartial, closePeer: n.closePeer}
-	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: n.dialer.Failure,
+	dialer := n.dialer
+	dialFailure := func(id peer.ID) string { return whyAbsent(sessions, dialer, id) }
+	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, relayed: n.relayed, open: open, dialFailure: dialFailure,
 		book: book, onDemand: n.onDemand, departures: n.departures, life: life, meter: n.meter, replica: replica}
 	n.rollCall = &rollCall{sessions: sessions, relayed: n.relayed, onDemand: n.onDemand, loaded: n.isLoaded, querier: n.querier,
 		bootstrap: n.gate.Bootstrap, calls: map[record.PublicKey]*call{}}

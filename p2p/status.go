@@ -72,7 +72,7 @@ func (n *Node) Peers() []PeerStatus {
 
 // statusOfAbsent describes a member that is not connected.
 func (n *Node) statusOfAbsent(k record.PublicKey, rights record.Rights) PeerStatus {
-	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID()), LastHeard: n.departures.of(k)}
+	p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: whyAbsent(n.sessions, n.dialer, k.PeerID()), LastHeard: n.departures.of(k)}
 	if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 		p.Addr = r.Addrs[0].String()
 		if p.DialError != "" && !r.Proven() && isPrivate(r.Addrs[0]) {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -198,6 +199,10 @@ func TestFrozenPeerIsSkippedAndKeepsItsConnection(t *testing.T) {
 	eventuallyIn(t, limits.Lull, func() bool { return connectedPeers(a) == 0 && len(a.node.LastHeard()) == 1 }, "b counts as gone")
 	if running := a.node.Undialled(t.Context()); len(running) > 0 {
 		t.Error("a wait for connected hosts would wait for it")
+	}
+	listed, err := a.node.Peers()[0].DialError, a.node.querier.unreachableError(b.self)
+	if !strings.HasPrefix(listed, "no answer in time") || err.Error() != "not connected: no answer in time" {
+		t.Errorf("the reason is %q in the list of peers, and %q for a question", listed, err)
 	}
 	b.publish([]byte("v"), "/meanwhile")
 	thaw()
