@@ -72,7 +72,7 @@ func (s *services) shown() (prefixes []string) {
 	return prefixes
 }
 
-// gates returns that of each service; nil for one without waves.
+// gates returns the gate of each service. A service without waves has a nil gate.
 func (s *services) gates() (all []*waveGate) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,7 +58,7 @@ func (d *Dialer) connectOrKnock(ctx context.Context, id peer.ID, byTCP, byQUIC [
 // QUIC in any case ends with a blind dial.
 func (d *Dialer) knockOnly(ctx context.Context, a attempt) result {
 	addrs := a.addrs
-	if a.Addr == nil { // hosts share some addresses, such as that of Docker's bridge
+	if a.Addr == nil { // a member may list an address that this host has too, such as that of Docker's bridge
 		own := peeraddr.Expand(d.o.Host.Network().ListenAddresses())
 		addrs = slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return slices.ContainsFunc(own, a.Equal) })
 	}
