@@ -27,6 +27,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/inforce"
+	"syncagent/internal/mesh"
 	"syncagent/internal/shell"
 )
 
@@ -148,7 +149,7 @@ func askHosts(ctx context.Context, client *client.Client) []*apiv1.Host {
 	return r.Msg.GetHosts()
 }
 
-// peers checks the connections. Hosts tells which other peers answer through relays.
+// peers checks the connections. Hosts tells which other peers answer although they are not connected.
 func (d *diagnosis) peers(s *apiv1.StatusResponse, hosts []*apiv1.Host) {
 	asked := map[string]*apiv1.Host{}
 	for _, h := range hosts {
@@ -180,7 +181,7 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, hosts []*apiv1.Host) {
 		}
 	}
 	if relayed > 0 {
-		others = fmt.Sprintf("; %d more reached through relays", relayed)
+		others = fmt.Sprintf("; %d more reached %s", relayed, mesh.Way(len(peers)))
 	}
 	switch {
 	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.NoPolicy }):

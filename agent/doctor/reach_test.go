@@ -135,6 +135,16 @@ func TestDoctorInAShop(t *testing.T) {
 	}
 }
 
+func TestDoctorNamesNoRelaysInALargeNetwork(t *testing.T) {
+	peers := slices.Repeat([]*apiv1.Peer{{PeerId: "far"}}, 65)
+	peers[0] = &apiv1.Peer{Connected: true}
+	var d diagnosis
+	d.peers(&apiv1.StatusResponse{Peers: peers}, []*apiv1.Host{{PeerId: "far", State: apiv1.HostState_HOST_STATE_OK}})
+	if got := d.text("peers"); !strings.Contains(got, "64 more reached on demand") {
+		t.Error(got)
+	}
+}
+
 func TestDoctorSaysWhereNamesAreLookedUp(t *testing.T) {
 	d := diagnosis{config: config.Default()}
 	d.config.Bootstrap = []string{"web1.local:7424"}

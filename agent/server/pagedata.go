@@ -19,6 +19,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/mesh"
 	"syncagent/internal/printable"
 )
 
@@ -97,6 +98,9 @@ type pagePrefix struct {
 // pageChange is a path that shows something else since then.
 type pageChange struct{ Time, What, Path, By, Size string }
 
+// Way says how the hosts of Relayed were reached.
+func (v *pageData) Way() string { return mesh.Way(len(v.GetPeers())) }
+
 // render returns the page, or one of pageSections. Direction marks in paths and errors are spelled out.
 func (v *pageData) render(name string) ([]byte, error) {
 	var b bytes.Buffer
@@ -126,7 +130,9 @@ func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
 		}
 		if !p.GetConnected() && row.State != "away" {
 			v.Relayed++
-			row.RTT = "relayed"
+			if !mesh.IsPartial(len(s.GetPeers())) {
+				row.RTT = "relayed"
+			}
 		}
 		v.Hosts = append(v.Hosts, row)
 	}

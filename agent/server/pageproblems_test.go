@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,5 +100,19 @@ func TestPageExplainsAnAlarmWhoseMessageItHides(t *testing.T) {
 	}
 	if shown := pageOf("ok mirror-held:why").Problems[0]; shown.Text != "why" || shown.Hint != "" {
 		t.Errorf("with a message: %+v", shown)
+	}
+}
+
+func TestPageNamesRelaysOnlyWhereAllMembersAreDialled(t *testing.T) {
+	hosts := []*apiv1.Host{{PeerId: "self"}, {PeerId: "far", State: apiv1.HostState_HOST_STATE_OK}}
+	for peers, want := range map[int]string{64: "64 more reached through relays", 65: "65 more reached on demand"} {
+		s := &apiv1.StatusResponse{Peers: slices.Repeat([]*apiv1.Peer{{PeerId: "far"}}, peers)}
+		page, err := newPageData(s, hosts).render("peers")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(page), want) || strings.Contains(string(page), "relayed") != (peers == 64) {
+			t.Errorf("%d peers: %.600s", peers, page)
+		}
 	}
 }

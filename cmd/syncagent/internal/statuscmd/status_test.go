@@ -1,6 +1,7 @@
 package statuscmd
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,5 +38,16 @@ func TestLongOutputKeepsTheLineThatDatesIt(t *testing.T) {
 	rows := outputRows("at 10:00:00 a change was refused\n" + strings.Repeat("noise\n", 30) + "the cause")
 	if len(rows) != 12 || !strings.Contains(rows[0][1], "10:00:00") || !strings.Contains(rows[11][1], "the cause") {
 		t.Errorf("%q", rows)
+	}
+}
+
+func TestStatusNamesRelaysOnlyWhereAllMembersAreDialled(t *testing.T) {
+	for peers, want := range map[int]string{64: "asks the rest through relays", 65: "asks the rest on demand"} {
+		s := &apiv1.StatusResponse{Peers: make([]*apiv1.Peer, peers)}
+		s.Peers[0] = &apiv1.Peer{Connected: true}
+		rows := storeRows(&cli.Env{Socket: "/none"}, s, false)
+		if !slices.ContainsFunc(rows, func(row []string) bool { return strings.HasSuffix(row[1], want) }) {
+			t.Errorf("%d peers: %q", peers, rows)
+		}
 	}
 }
