@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/pause"
 )
 
 // purgeReasons returns the reasons of purgeState for some paths.
@@ -92,6 +94,18 @@ func TestG16_PurgeContinuesAfterAStart(t *testing.T) {
 	}
 }
 
+// purgeWhenFree makes one purge. Like keepPurged, it tries again if a reader or a merge is in the way.
+func (nd *node) purgeWhenFree() {
+	nd.t.Helper()
+	eventually(nd.t, "a purge of "+nd.name, func() bool {
+		_, err := nd.purge(nd.t.Context())
+		if err != nil && !errors.Is(err, schema.ErrBusy) {
+			nd.t.Fatal(err)
+		}
+		return err == nil
+	})
+}
+
 func TestG16_PurgeDisturbsNoCaller(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
@@ -123,17 +137,19 @@ func TestG16_PurgeDisturbsNoCaller(t *testing.T) {
 	var callers sync.WaitGroup
 	for name, call := range calls {
 		callers.Go(func() {
-			for ; running.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			for running.Err() == nil {
+				began := time.Now()
 				if err := call(); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
+				pause.For(running, 5*time.Millisecond+min(time.Since(began), time.Second)) // backups without a gap would keep every purge out
 			}
 		})
 	}
+	defer callers.Wait()
+	defer stop()
 	for range 3 {
-		if _, err := a.purge(ctx); err != nil {
-			t.Error(err)
-		}
+		a.purgeWhenFree()
 	}
 	stop()
 	callers.Wait()
@@ -188,9 +204,7 @@ func TestPurgeStateNamesWhatIsSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	a = n.startOn("a", nil, dir)
-	if _, err := a.purge(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	a.purgeWhenFree()
 	if got := a.purgeReasons(); !slices.Equal(got, slices.Repeat([]erasure.Reason{erasure.SetAside}, 3)) {
 		t.Errorf("for a store, its segment and earlier chunks: %v", got)
 	}
