@@ -6,8 +6,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 // onceBench runs Once with waves, beside hosts that a test describes.
@@ -86,6 +88,26 @@ func TestG14_OnceTakesWhatOthersHavePassed(t *testing.T) {
 			b.gives("new=bad site=bad", "")
 		})
 	}
+}
+
+// Until the others have heard of a write, they seem to run it.
+func TestG14_OnceLeavesOutAValueThatWasJustWritten(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newOnceBench(t)
+		b.src.clock = true
+		b.src.write(put("/p/site", "1"))
+		good := b.shown("/p/site")
+		b.src.write(put("/p/site", "bad"))
+		heard := time.Now().Add(time.Second)
+		b.opt.Running = func(context.Context) (map[string]record.Version, bool, error) {
+			if time.Now().Before(heard) {
+				return nil, true, nil
+			}
+			return good, true, nil
+		}
+		b.gives("site=1", "/p/site")
+	})
 }
 
 func TestG14_OnceNeverGoesBehindItsOwnFiles(t *testing.T) {
