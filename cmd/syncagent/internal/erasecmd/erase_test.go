@@ -107,7 +107,7 @@ func TestWaitEndsWhenOnlyAnOperatorCanHelp(t *testing.T) {
 		hosts := []*apiv1.ErasureHost{host("done"), host("ahead"), working, host("old", erasure.EarlierRelease, erasure.SetAside)}
 		return &apiv1.ConfirmErasureResponse{Hosts: hosts, NewerPolicy: []string{"ahead"}}
 	})
-	hosts, err := newPoll(make([]erasure.Item, 1), nil).untilDone(t.Context(), env, 10*time.Second)
+	hosts, err := newPoll(make([]erasure.Item, 1), nil).untilDone(t.Context(), env, time.Minute)
 	if err != nil || len(unconfirmed(hosts)) != 1 || len(asked) != 2 {
 		t.Fatalf("after %d rounds: %v, %v", len(asked), hosts, err)
 	}

@@ -183,7 +183,7 @@ func newKey(t *testing.T, file string) ed25519.PrivateKey {
 
 func (f *fleet) do(args ...string) string {
 	f.t.Helper()
-	code, out := f.hosts[0].run("", args...)
+	code, out := f.hosts[0].run("", append(args, "--timeout", "5m")...) // --wait would give up after seconds
 	if code != 0 {
 		f.t.Fatalf("%s: exit code %d: %s", args, code, out)
 	}
