@@ -6,9 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -49,23 +46,12 @@ func (nd *node) remove(path string) record.Version {
 }
 
 // hasLeak searches all that a node has stored for the mark.
-func (nd *node) hasLeak() (found bool) {
+func (nd *node) hasLeak() bool {
 	nd.t.Helper()
 	if nd.disk != nil {
 		return nd.disk.has([]byte(leaked))
 	}
-	err := filepath.WalkDir(nd.dir, func(name string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		data, err := os.ReadFile(name)
-		found = found || bytes.Contains(data, []byte(leaked))
-		return err
-	})
-	if err != nil {
-		nd.t.Fatal(err)
-	}
-	return found
+	return inFiles(nd.t, nd.dir, leaked)
 }
 
 func mustHaveLeak(nodes ...*node) {

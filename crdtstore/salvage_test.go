@@ -371,7 +371,7 @@ func TestSalvageLosesOneBlockOfATableOnly(t *testing.T) {
 }
 
 // inFiles reports whether bytes occur in any file below dir.
-func inFiles(t *testing.T, dir, needle string) bool {
+func inFiles(t testing.TB, dir, needle string) bool {
 	t.Helper()
 	found := false
 	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {

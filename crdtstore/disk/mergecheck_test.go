@@ -25,7 +25,7 @@ func dueForAMerge(t *testing.T) (db *DB, rows int, resume func()) {
 		db.merging <- struct{}{}
 		db.restMergers(true)
 		resume = func() { <-db.merging }
-		if len(db.badger.Tables()) > 16 {
+		if db.badger.Levels()[0].NumTables > 16 { // a merger may have been faster, and left its tables in another level
 			t.Cleanup(func() { _ = db.Close() })
 			return db, rows, resume
 		}
