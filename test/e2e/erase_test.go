@@ -64,20 +64,24 @@ type erased struct {
 	stderr string
 }
 
-// erase runs the command, with the admin key of the first host of a fleet.
-func erase(h *process.Host, args ...string) (e erased) {
+// erase runs the command, with the admin key of the first host of a fleet. It is an error if that ends without a result: --timeout also
+// limits each request to the host's own agent.
+func erase(h *process.Host, args ...string) (e erased, err error) {
 	h.T.Helper()
 	var out string
 	out, e.stderr, e.code = h.Run(append([]string{"erase", "-y", "-o", "json", "--timeout", "80s"}, args...)...)
 	if err := json.Unmarshal([]byte(out), &e); err != nil {
-		h.T.Fatalf("erase %v: exit code %d, %v\n%s%s", args, e.code, err, out, e.stderr)
+		return e, fmt.Errorf("erase %v: exit code %d, %w\n%s%s", args, e.code, err, out, e.stderr)
 	}
-	return e
+	return e, nil
 }
 
 func mustErase(h *process.Host, args ...string) erased {
 	h.T.Helper()
-	e := erase(h, args...)
+	e, err := erase(h, args...)
+	if err != nil {
+		h.T.Fatal(err)
+	}
 	if e.code != 0 {
 		h.T.Fatalf("erase %v: exit code %d\n%s", args, e.code, e.stderr)
 	}
@@ -97,10 +101,13 @@ func (e erased) obstacles() string {
 }
 
 // eraseUntil repeats the command until it exits with 7 for these obstacles alone.
-func eraseUntil(t *testing.T, h *process.Host, path, obstacles string) (e erased) {
+func eraseUntil(t *testing.T, h *process.Host, path, obstacles string) {
 	t.Helper()
 	process.Eventually(t, func() error {
-		e = erase(h, path, "--timeout", "5s")
+		e, err := erase(h, path, "--timeout", "5s")
+		if err != nil {
+			return err
+		}
 		if e.code == 0 {
 			t.Fatalf("exit code 0, want %s", obstacles)
 		}
@@ -109,7 +116,6 @@ func eraseUntil(t *testing.T, h *process.Host, path, obstacles string) (e erased
 		}
 		return nil
 	})
-	return e
 }
 
 // leak writes a secret, waits until the search finds it on all running hosts, and deletes it.
@@ -158,7 +164,13 @@ func TestG16_NoFileOfAnyHostHasAnErasedValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	putFrom(a, "/app/token", s.of(64), "--ttl", "5s", "--mode", "0600", "--wait", "2")
+	token := s.of(64)
+	for ttl := 5 * time.Second; ttl < process.Patience; ttl *= 2 { // b has to get it before it expires
+		putFrom(a, "/app/token", token, "--ttl", ttl.String(), "--mode", "0600", "--wait", "2", "--timeout", "80s")
+		if b.Shows("/app/token", token) == nil {
+			break
+		}
+	}
 	s.mustBeIn(t, a, b)
 	own.mustBeIn(t, a, b, c)
 
@@ -236,9 +248,13 @@ func TestG16_MirrorThatRunsAnErasedVersionKeepsItAndSaysSo(t *testing.T) {
 	a.MustPut("/app/key", "refused")
 	f.Converge()
 
-	if e := erase(a, "/app/key", "--dry-run"); !strings.Contains(e.stderr, "b: mirror") {
-		t.Errorf("no warning before the signature:\n%s", e.stderr)
-	}
+	process.Eventually(t, func() error { // a dry run asks each host once, and a busy one counts as off
+		e, err := erase(a, "/app/key", "--dry-run")
+		if err == nil && !strings.Contains(e.stderr, "b: mirror") {
+			err = fmt.Errorf("no warning before the signature:\n%s", e.stderr)
+		}
+		return err
+	})
 	eraseUntil(t, a, "/app/key", "b:mirror")
 	s.mustBeGone(t, a)
 	if err := process.FileIs(filepath.Join(dir, "key"), secret); err != nil {

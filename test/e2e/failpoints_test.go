@@ -337,10 +337,14 @@ func erases(v *victim) {
 	v.fleet.Apply(process.Everything)
 	v.acknowledged(map[string]string{"/kept": "v"})
 	v.a.MustPut("/secret", s.of(200))
-	v.a.Must("rm", "/secret")
 	v.whole()
 	s.mustBeIn(v.t, v.Host)
-	v.a.Run("erase", "/secret", "-y", "--timeout", "2s") // whether the victim confirms in time does not matter
+	v.a.Must("rm", "/secret")
+	v.whole()
+	process.Eventually(v.t, func() error { // the order must be out; whether the victim confirms in time does not matter
+		_, err := erase(v.a, "/secret", "--timeout", "2s")
+		return err
+	})
 	v.until(func() error { return s.goneFrom(v.t, v.Host) })
 	v.until(func() error { return confirmed(v.a, "/secret") })
 	v.whole()
