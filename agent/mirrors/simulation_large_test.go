@@ -142,6 +142,28 @@ func TestG14_RefusalOutlivesItsHostAmongFollowers(t *testing.T) {
 	})
 }
 
+// The first host may die of a change before any gate has noticed it. Its question is then the only sign that it was running.
+func TestG14_HostThatAsksAndVanishesIsWaitedFor(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) {
+		first, others := w.hosts[0], w.hosts[1:]
+		first.switchOff()
+		time.Sleep(simSettle)
+		question, err := proto.Marshal(&apiv1.WaveQuestion{
+			Waves: []string{"1", "all"}, Change: []*apiv1.WaitingValue{{Path: "/app/site", Version: at(20).String()}},
+		})
+		w.must(err)
+		for _, h := range others {
+			h.running().Answer(first.key, question)
+		}
+		good := w.state()
+		w.settle(map[string]string{"site": "bad"})
+		w.wantBadOn(0)
+		w.wantStatus(others[0], good, first.name+" may have it")
+	})
+}
+
 func TestG14_ChangeThatKillsHostsReachesTwoAmongFollowers(t *testing.T) {
 	inLargeNetworks(t, hostKind{probe: true}, func(w *world) {
 		w.write(map[string]string{"site": "bad"})

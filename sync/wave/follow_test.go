@@ -100,6 +100,23 @@ func TestG14_GuideMakesNobodyForget(t *testing.T) {
 	}
 }
 
+// A host whose service is down takes no part, so only the guide can tell that the change has taken it down.
+func TestG14_FollowerCountsAHostThatItsGuideHasLost(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []bool{false, true} {
+		f := newFollower("1", "all")
+		second := Blocker{Host: ID{2}, Replaces: ID{1}, Lost: lost}
+		f.answers[guideID] = Answer{Queued: true, News: &News{Verdict: &Verdict{Step: 1, Who: second.Host, Obstacle: second}}}
+		f.look()
+		for i := range byte(100) {
+			f.answers[ID{i + 1}] = Answer{Kind: NotParticipating}
+		}
+		if v := f.look(); v.Held != lost || v.Take == lost {
+			t.Errorf("the second host is lost: %t; the follower takes the change: %t, holds it: %t", lost, v.Take, v.Held)
+		}
+	}
+}
+
 func TestFollowerDoesNotWaitForAGuideThatTriesAPart(t *testing.T) {
 	t.Parallel()
 	f := newFollower("1", "all")
