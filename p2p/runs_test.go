@@ -107,7 +107,7 @@ func TestCopyAtAnotherSite(t *testing.T) {
 	}
 }
 
-// Both copies prefer the same members, because that choice follows from the key. So they have a witness without a common bootstrap host.
+// The two copies have different bootstrap hosts, and each dials only a few of the members.
 func TestCopyAmongFewConnections(t *testing.T) {
 	testslow.Mark(t)
 	virtual(t, func(t *testing.T) {
