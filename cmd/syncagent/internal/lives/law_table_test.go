@@ -98,7 +98,7 @@ var table = []row{
 	{of: "erase", line: erasesOld, promise: "no host has the old version, and no value changes", remote: true, effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
 	{of: "erase", line: "erase -r $P -y --timeout 10s --admin-key $ADMIN", promise: "no host has an old version below the prefix, and no value changes", remote: true,
 		effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
-	{of: "erase", line: "erase $P/sec/b --dry-run", promise: "no host has the old version", refused: true, always: notErased},
+	{of: "erase", line: erasesOld + " --dry-run", promise: "no host has the old version", refused: true, always: notErased},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
