@@ -530,6 +530,23 @@ func TestG16_RevokedFloorLeavesNoValue(t *testing.T) {
 	}
 }
 
+// The store still has the value for a mirror, so only the order keeps the path from showing it.
+func TestG16_RevokedFloorBringsNoSparedVersionBack(t *testing.T) {
+	t.Parallel()
+	n, a, b, c := three(t, 1)
+	v := a.leak("/x", 0, time.Time{})
+	meet(a, b, c)
+	c.put("/x", "by a stolen key")
+	a.pull(c)
+	m := &mirrors{}
+	m.use.Store(&v)
+	a.stop()
+	a = n.startWithMirrors("a", a.disk, m)
+	n.erase(a, "/x", false)
+	a.apply(n.without(c))
+	a.mustGet("/x", "-")
+}
+
 func TestValueLingersUntilASyncIfTheFloorsAuthorIsUnknown(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)

@@ -83,7 +83,7 @@ var bugs = []bug{
 	{"compact-in-doubt", lived(300), []edit{{`func (c *Compactor) checkClock() error {`, `SAME if BUG { return nil };`}}},
 
 	// Erasures.
-	{"erased-comes-back", by("crdtstore", "TestG16_RevokedFloorLeavesNoValue"), []edit{{`crdtstore/internal/view/resolve.go: if s.Erased`, `SAME && !BUG`}}},
+	{"erased-comes-back", by("crdtstore", "TestG16_RevokedFloorBringsNoSparedVersionBack"), []edit{{`crdtstore/internal/view/resolve.go: if s.Erased`, `SAME && !BUG`}}},
 	{"erased-is-taken", by("crdtstore", "TestG16_HostWithTheOrderNeitherSendsNorTakes"), []edit{{`t.erased.Items.Covers(s.PathKey(), v)`, notBug}}},
 	{"erased-is-sent", simulated(300), []edit{{`!items.Ends(of.PathKey, of.Version)`, orBug}}},
 	{"erased-is-kept", lived(300), []edit{{`l.Open.add(append(paths, t.replaced...))`, skipped}}},
