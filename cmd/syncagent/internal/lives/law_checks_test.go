@@ -2,6 +2,7 @@ package lives
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -393,6 +394,22 @@ func lacks(text string) check {
 		}
 		return nil
 	}
+}
+
+// namesNoPath searches a list of orders, and their decoded items, for the directory that the rows erase. A shorter text would
+// occur in base64 by chance.
+func namesNoPath(tr *trial, r result) error {
+	decoded := r.stdout
+	for line := range strings.Lines(r.stdout) {
+		var order struct {
+			Items []byte `json:"items"`
+		}
+		if err := json.Unmarshal([]byte(line), &order); err != nil {
+			return err
+		}
+		decoded += string(order.Items)
+	}
+	return lacks("/sec/")(tr, result{stdout: decoded})
 }
 
 // onlyOnce checks that a second run does not replace what the first has made.

@@ -250,7 +250,7 @@ var table = []row{
 	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged, atOnce: notErased},
 	{of: "Erasures.Publish", line: erasesOld, promise: "all hosts erase the old version", remote: true, inEnd: oldIsErased},
 	{of: "Erasures.Confirm", line: erasesOld, promise: "a host that confirms lacks the old version", remote: true, atOnce: oldIsErased},
-	{of: "Erasures.Orders", request: `{}`, promise: "it names no path", atOnce: lacks("/t/")},
+	{of: "Erasures.Orders", request: `{}`, promise: "it names no path", atOnce: namesNoPath},
 	{of: "Work.Progress", request: `{}`, promise: "it reports only work that runs", atOnce: lacks("doing")},
 	{of: "Fleet.Hosts", request: `{"timeout":"1s"}`, promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject`)},
 	{of: "Fleet.Waiting", request: `{}`, promise: "it lists only hosts that wait", atOnce: lacks("name")},
