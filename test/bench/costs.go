@@ -102,15 +102,21 @@ func renewals(count int) func(string, sizes, results) error {
 		for i := range backends {
 			all = append(all, &apiv1.Op{Op: &apiv1.Op_Put{Put: renewal(i)}})
 		}
-		for ops := range slices.Chunk(all, 100) { // few enough to be stored as single puts are
-			_, err := from.Client.KV.Batch(context.Background(), connect.NewRequest(&apiv1.BatchRequest{Ops: ops}))
-			check(err)
+		putAll := func() {
+			for ops := range slices.Chunk(all, 100) { // few enough to be stored as single puts are
+				_, err := from.Client.KV.Batch(context.Background(), connect.NewRequest(&apiv1.BatchRequest{Ops: ops}))
+				check(err)
+			}
 		}
+		putAll()
 		c := newChanger(dir, func(word string) error { return from.Put("/m/"+hot, word) })
 		list := filepath.Join(dir, "list")
 		check(os.Mkdir(list, 0o755))
 		reconfigure(to, templateOfM(c, list, ""))
 		to.Must("reload")
+		c.write()
+		c.await(1)
+		putAll() // the template syncs a page at the first renewal of each value, which is no daily cost
 		c.write()
 		c.await(1)
 		checkList(list, backends)
