@@ -35,6 +35,7 @@ type reader struct {
 	hosts    map[string]*host
 	token    string
 	identity map[string]string
+	domain   string // that ends the names of the hosts; see harden
 }
 
 var (
@@ -46,6 +47,7 @@ var (
 	blanks      = regexp.MustCompile(` +`)
 	noToken     = regexp.MustCompile(`\bTOKEN\b|sat1\.\.\.`)
 	noIdentity  = regexp.MustCompile(`identity (web\d) 12D3KooW\w*\.\.\.`)
+	invitedHost = regexp.MustCompile(`(web\d)-\.\.\.`)
 )
 
 // read types all blocks of a document.
@@ -155,6 +157,7 @@ func (r *reader) host(name string) *host {
 // fill puts what this network printed in place of what the documents shorten.
 func (r *reader) fill(text string) string {
 	text = noToken.ReplaceAllLiteralString(text, r.token)
+	text = invitedHost.ReplaceAllString(text, "${1}"+r.domain+"-...")
 	return noIdentity.ReplaceAllStringFunc(text, func(s string) string { return r.identity[strings.Fields(s)[1]] })
 }
 
@@ -205,6 +208,15 @@ func (r *reader) lacks(out, document string) string {
 		}
 	}
 	return ""
+}
+
+// harden hardens all hosts. A command that names a host of the policy then needs its domain.
+func (r *reader) harden() {
+	r.t.Helper()
+	r.domain = domain
+	for _, h := range r.hosts {
+		h.harden()
+	}
 }
 
 // network returns a reader with some hosts, web1 and so on. The first ones are members of a network already.

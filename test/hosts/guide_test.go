@@ -25,7 +25,7 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestGuide types the guide on three hosts without the package. It adds no step but the copy of the shared file.
+// TestGuide types the guide on three hardened hosts without the package. It adds no step but the copy of the shared file.
 // The page on waves then continues on that fleet.
 func TestGuide(t *testing.T) {
 	const all = "web1 web2 web3"
@@ -38,13 +38,14 @@ func TestGuide(t *testing.T) {
 			`grep "` + text + ` from $host" || exit; done` + "\n"
 	}
 	r := network(t, 3, 0)
+	r.harden()
 	r.read(guide,
 		example{begins: "apt install", on: all, before: onAll(fetched)},
 		example{begins: "syncagent init --fleet", on: "web1"},
 		example{begins: "install -m 0600 syncagent.yaml", on: "web2 web3", before: handOut("fleet/syncagent.yaml", "web2", "web3")},
 		example{begins: "syncagent services enable", on: all},
 		example{begins: "web1$ syncagent hosts"},
-		example{begins: "syncagent acl admit", on: "web1"},
+		example{begins: "syncagent acl admit", on: "web1", with: map[string]string{"web1 web2": "web1" + domain + " web2" + domain}},
 		example{begins: "mkdir -p nginx", on: "web1"},
 		example{begins: "cat > services.yaml", on: "web1"},
 		example{begins: "web1$ curl", then: serve("hello") + onAll("! runuser -u nobody -- cat /etc/nginx/tls/www.key")},
@@ -77,7 +78,8 @@ func TestGuide(t *testing.T) {
 		example{begins: "web1$ syncagent status", adapt: first},
 		example{begins: "web2$ syncagent history"},
 		example{
-			begins: "web1$ syncagent rollout", then: serve("rolled"), with: map[string]string{"--steps": "--hold 1s --steps"},
+			begins: "web1$ syncagent rollout", then: serve("rolled"),
+			with:   map[string]string{"--steps web2": "--hold 1s --steps web2" + domain, "(web2)": "(web2" + domain + ")"},
 			before: "web1: syncagent import nginx /config/nginx --wait all --for triggered; sed -i s/welcome/rolled/ nginx/conf.d/site.conf",
 		},
 	)

@@ -46,6 +46,7 @@ type host struct {
 	nspawn *exec.Cmd
 	init   string   // the ID of its first process
 	flags  []string // of systemd-nspawn, beyond those that all hosts have
+	login  string   // commands that run before each script, as those of a profile do
 }
 
 // bridged is the flag that connects a host to the others.
@@ -155,11 +156,21 @@ func (h *host) stop() {
 	}
 }
 
+// domain ends the name of a hardened host.
+const domain = ".corp.test"
+
+// harden gives the host a full domain name, and root the umask that hardening benchmarks prescribe. Short names still resolve.
+func (h *host) harden() {
+	h.t.Helper()
+	h.must("echo " + h.name + domain + ` >/etc/hostname; hostname -F /etc/hostname; sed -i 's/web[0-9]$/&` + domain + ` &/' /etc/hosts`)
+	h.login = "umask 027\n"
+}
+
 // run runs a script as root on the host, and returns what it prints.
 func (h *host) run(script string) (string, error) {
 	cmd := exec.Command("nsenter", "--target="+h.init, "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd",
 		"env", "--ignore-environment", "--chdir=/root", "HOME=/root", "LANG=C.UTF-8", "SYNCAGENT_TIMEOUT="+patience.String(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-		"bash", "-ec", script)
+		"bash", "-ec", h.login+script)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.WaitDelay = patience // what runs in the background must not keep the output open
