@@ -63,6 +63,7 @@
 //	the host that waits    store finds what must wait, roster whom to ask, question and ask put the question, and network carries it.
 //	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
 //	                       In a large network, news lets it wait behind a neighbour, and passes proves to it what others have run
-//	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait
+//	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait.
+//	                       repairs ends the refusal of another part of a write
 //	both                   memory outlasts restarts. stops announces a stopped change, and stopping announces that this agent ends
 package mirrors

@@ -204,6 +204,7 @@ func (g *waveGate) note(s *state) {
 	case (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace():
 		g.announce(false)
 		g.memory.update(g.dir, (*gateMemory).works)
+		g.memory.update(g.dir, (*gateMemory).repairParts)
 	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
 		g.announce(true)
 	}

@@ -114,6 +114,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if err == nil {
 		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves())
 	}
+	if err == nil {
+		a.Answer, err = s.withRepairs(a.Answer, change)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +171,10 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	if len(parts) == 0 {
 		return own, nil
 	}
-	other, _, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
+	other, refuser, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
+	if refuser != nil {
+		s.waves.memory.noteRefusedParts(refuser, change)
+	}
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
 	return withOtherParts(own, other.Answer), err
 }

@@ -124,7 +124,7 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 	})
 }
 
-// passedAt asks a host about values, and returns the ones that it has passed.
+// passedAt asks a host about values, and returns the ones that it has passed, or whose refused part it has repaired.
 func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values []mirror.Planned) (passed []mirror.Planned) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(values, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
@@ -135,7 +135,7 @@ func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values [
 		}
 		all := answer.Kind == wave.Healthy && !answer.Partial // an earlier release names no paths
 		for _, p := range page {
-			if all || slices.Contains(answer.passed, p.Path) {
+			if all || isRepair(answer.Answer) || slices.Contains(answer.passed, p.Path) {
 				passed = append(passed, p)
 			}
 		}

@@ -24,10 +24,11 @@ const (
 // waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
 // lost, mirrors ask the others again. It is safe for concurrent use.
 //
-// Verdicts are in the journals. Beside the refusals of other hosts, it has three facts that no verdict gives:
+// Verdicts are in the journals. Beside the refusals of other hosts, it has four facts that no verdict gives:
 //
 //   - the versions with which a mirror began to fail, so that a host that was failing before stops nobody (waves_blame.go);
 //   - the stopped writes that its mirrors lack, so that no other mirror applies a part of them (waves_writes.go);
+//   - the writes that it has stopped on hosts with other paths, so that a repair releases them (waves_repairs.go);
 //   - which host has refused a value with a TTL behind a stopped change, since a retry there may pass (waves_holds.go).
 type waveMemory struct {
 	file string
@@ -51,6 +52,8 @@ type gateMemory struct {
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Hosts     int         `json:"hosts,omitempty"`     // that took part when it last let a change through
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
+
+	RefusedParts []refusedPart `json:"refused_parts,omitempty"` // the oldest first
 
 	Holds heldValues `json:"holds,omitempty"` // only of a second gate
 

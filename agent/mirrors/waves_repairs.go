@@ -1,0 +1,97 @@
+package mirrors
+
+import (
+	"slices"
+
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// A refusal ends when its host answers that it is healthy. A host that has refused another part of a write, such as its own certificate,
+// can never pass the paths of the asking host. Nor does its silence about the write prove a repair: the mirror may have stopped. So it
+// records each refusal that it has given for other paths, and answers that it is healthy once the mirror works again. That answer is
+// partial, so it only ends the refusal, and opens no step.
+
+// maxRefusedParts is how many refused parts a gate remembers. The oldest ones go first.
+const maxRefusedParts = 4 * wavesPaths
+
+// refusedPart is the part of a write whose refusal has stopped a host that lacks its path.
+type refusedPart struct {
+	Path     string `json:"path"`
+	Write    string `json:"write"`
+	Repaired bool   `json:"repaired,omitempty"` // the mirror has worked since
+}
+
+// noteRefusedParts records the parts by which a mirror has stopped a change that has none of its paths.
+func (m *waveMemory) noteRefusedParts(refuser *state, change []mirror.Planned) {
+	writes := writesOf(change)
+	var parts []refusedPart
+	for _, p := range refuser.reachedBy(refuser.gate.versions()) {
+		part := refusedPart{Path: p.Path, Write: p.Version.Write.String()}
+		if writes[part.Write] {
+			parts = append(parts, part)
+		}
+	}
+	m.update(refuser.gate.dir, func(g *gateMemory) (changed bool) {
+		for _, part := range parts {
+			stands := func(old refusedPart) bool { return old.Write == part.Write && !old.Repaired }
+			if slices.ContainsFunc(g.RefusedParts, stands) { // one path stands for a write
+				continue
+			}
+			kept := g.RefusedParts[max(0, len(g.RefusedParts)+1-maxRefusedParts):]
+			g.RefusedParts, changed = slices.Concat(kept, []refusedPart{part}), true
+		}
+		return changed
+	})
+}
+
+// repairParts notes that the mirror works, and has no change left that it refuses.
+func (g *gateMemory) repairParts() (changed bool) {
+	if !slices.ContainsFunc(g.RefusedParts, func(p refusedPart) bool { return !p.Repaired }) {
+		return false
+	}
+	g.RefusedParts = slices.Clone(g.RefusedParts)
+	for i := range g.RefusedParts {
+		g.RefusedParts[i].Repaired = true
+	}
+	return true
+}
+
+// refusedParts returns those of all gates, whether or not their mirrors run. It returns none if a gate has let a version of the change
+// itself through, since only a pass ends the refusal of that.
+func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range m.gates {
+		if slices.ContainsFunc(change, func(p mirror.Planned) bool { return g.Tried[p.Path] == p.Version.String() }) {
+			return nil
+		}
+		parts = append(parts, g.RefusedParts...)
+	}
+	return parts
+}
+
+// withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier.
+func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned) (wave.Answer, error) {
+	if a.Kind != wave.NotParticipating || a.Queued || a.Grounds != 0 {
+		return a, nil
+	}
+	parts := s.waves.memory.refusedParts(change)
+	if len(parts) == 0 {
+		return a, nil
+	}
+	skips, err := skippedBy(s.o.Store, change)
+	if err != nil {
+		return a, err
+	}
+	writes, own := writesOf(slices.Concat(change, skips)), versionsOf(change)
+	parts = slices.DeleteFunc(parts, func(p refusedPart) bool { return !writes[p.Write] })
+	stands := func(p refusedPart) bool { return !p.Repaired || !own[p.Path].IsZero() }
+	if len(parts) == 0 || slices.ContainsFunc(parts, stands) {
+		return a, nil
+	}
+	return wave.Answer{Kind: wave.Healthy, Partial: true}, nil // without For, the asking host waits for its hold
+}
+
+// isRepair reports whether an answer is that of withRepairs. Any other healthy host says for how long it has been so.
+func isRepair(a wave.Answer) bool { return a.Kind == wave.Healthy && a.Partial && a.For == 0 }
