@@ -1,13 +1,13 @@
-# Shows on a pull request what it would change below /conf, and imports the directory conf after the merge.
+# Shows on a pull request what it would change in nginx's sites, and deploys the directory sites after the merge.
 # Save it as .github/workflows/syncagent.yml. docs/remote.md explains the variables and secrets.
 name: syncagent
 
 on:
   pull_request:
-    paths: [conf/**]
+    paths: [sites/**]
   push:
     branches: [main]
-    paths: [conf/**]
+    paths: [sites/**]
 
 permissions:
   contents: read
@@ -20,7 +20,7 @@ defaults:
     shell: bash # with pipefail
 
 jobs:
-  conf:
+  sites:
     runs-on: ubuntu-latest
     # Forks get no secrets.
     if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
@@ -51,7 +51,8 @@ jobs:
         env:
           KEY: ${{ secrets.KEY }}
         run: |
-          syncagent import conf /conf --delete --diff --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/diff"
+          syncagent import sites /config/nginx/sites-enabled --delete --diff \
+            --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/diff"
           # Indented lines are a block of code, whatever the values hold.
           sed 's/^/    /' "$RUNNER_TEMP/diff" >>"$GITHUB_STEP_SUMMARY"
 
@@ -60,4 +61,5 @@ jobs:
         env:
           KEY: ${{ secrets.KEY }}
         run: |
-          syncagent import conf /conf --delete --wait all --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY)
+          syncagent import sites /config/nginx/sites-enabled --delete --wait all --for triggered \
+            --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY)

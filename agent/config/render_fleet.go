@@ -10,15 +10,16 @@ import (
 )
 
 const fleetHead = `# The configuration of all hosts of one syncagent network. Copy it to /etc/syncagent/syncagent.yaml on each host, and run
-# "systemctl enable --now syncagent". /usr/share/doc/syncagent has the page docs/fleet.md, and a syncagent.yaml with all settings.
+# "syncagent services enable". That lets the admin key run commands as root; "systemctl enable --now syncagent" starts only the agent.
+# /usr/share/doc/syncagent has the page docs/fleet.md, and a syncagent.yaml with all settings.
 `
 
 const fleetTail = `
 # Add other settings below. The agent has no privileges: for files below /etc, or to reload nginx, see "Deliver files" in docs/fleet.md.
-# This gives every host the values below /conf as files, in a directory that the agent may write:
+# This gives every host the values below /config/app as files, in a directory that the agent may write:
 # mirrors:
-#   - prefix: /conf
-#     dir: /run/syncagent/conf
+#   - prefix: /config/app
+#     dir: /run/syncagent/app
 `
 
 // RenderFleet returns the one file for all hosts of a network. It has only the settings that admit a host, so that operators can append

@@ -1,12 +1,12 @@
-# An example: agents on all hosts of the group "syncagent", the first of them with the admin key.
+# An example: a network without a shared file, of all hosts of the group "syncagent". The first of them creates it.
 #   ansible-playbook -i hosts site.yml -e syncagent_package=../dist/syncagent_0.7.0_amd64.deb
-# A second run changes nothing.
+# A second run changes nothing. docs/joining.md has a play for hosts that start from a shared file.
 - hosts: syncagent
   become: true
   roles:
     - syncagent
 
-# Those in the group "web" serve the certificates below /certs/web, see docs/certificates.md.
+# Those in the group "web" run the entries of the services file, see docs/services.md. That lets the admin key run commands as root there.
 - hosts: syncagent:&web
   become: true
   tasks:
@@ -14,15 +14,7 @@
       ansible.builtin.apt:
         name: nginx
 
-    - name: let it read the mirrored sites
-      ansible.builtin.copy:
-        content: "include /etc/ssl/web/*/*.conf;\n"
-        dest: /etc/nginx/conf.d/syncagent.conf
-        mode: "0644"
-
-    - name: mirror the certificates, and reload nginx after each change
+    - name: follow the services file
       ansible.builtin.command:
-        cmd: >-
-          syncagent mirror /certs/web /etc/ssl/web --service web --file-mode 0600 --check 'nginx -t' --rollback
-          --on-change 'systemctl reset-failed nginx; systemctl reload-or-restart nginx'
-        creates: /etc/syncagent/mirror-web.env
+        cmd: syncagent services enable
+        creates: /etc/systemd/system/multi-user.target.wants/syncagent-services.service
