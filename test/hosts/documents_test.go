@@ -17,7 +17,8 @@ import (
 // configuration that init or join wrote, and reloaded.
 //
 // before and then are lines of "HOST: SCRIPT". The first make what a reader has already, the others succeed soon afterwards. The
-// host "lab" is this machine, which has the files of web1 in /mnt/web1/root.
+// host "lab" is this machine, which has the files of web1 in /mnt/web1/root. The host "admin" is the admin's machine, or web1 if
+// the test has set up none.
 type example struct {
 	begins string // how the block begins
 	on     string // the hosts, if the block does not name them
@@ -35,12 +36,13 @@ type reader struct {
 	hosts    map[string]*host
 	token    string
 	identity map[string]string
-	domain   string // that ends the names of the hosts; see harden
+	domain   string   // that ends the names of the hosts; see harden
+	entries  []string // of the services file, read but not yet applied
 }
 
 var (
 	fences      = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
-	prompt      = regexp.MustCompile(`(?m)^(web\d)\$ +(.*)$`)
+	prompt      = regexp.MustCompile(`(?m)^(web\d|admin)\$ +(.*)$`)
 	looks       = regexp.MustCompile(`^syncagent (hosts|status)\b`)
 	anyToken    = regexp.MustCompile(`sat1[\w-]+`)
 	anyIdentity = regexp.MustCompile(`identity (web\d) 12D3KooW\w+`)
@@ -97,7 +99,7 @@ func (r *reader) readText(file, text string, examples []example) {
 		for _, name := range strings.Fields(e.on) {
 			r.run(name, block)
 		}
-		r.each(e.then, func(name, script string) string { return r.host(name).soon(r.fill(script)) })
+		r.eachSoon(e.then)
 	}
 	if len(examples) > 0 {
 		r.t.Errorf("%s has no block that begins with %q", file, examples[0].begins)
@@ -146,8 +148,17 @@ func (r *reader) each(lines string, do func(name, script string) string) {
 	}
 }
 
+// eachSoon waits until every line of "HOST: SCRIPT" succeeds.
+func (r *reader) eachSoon(lines string) {
+	r.t.Helper()
+	r.each(lines, func(name, script string) string { return r.host(name).soon(r.fill(script)) })
+}
+
 func (r *reader) host(name string) *host {
 	r.t.Helper()
+	if name == "admin" && r.hosts[name] == nil {
+		name = "web1"
+	}
 	if r.hosts[name] == nil {
 		r.t.Fatalf("there is no host %q", name)
 	}

@@ -114,7 +114,7 @@ const (
 func TestApplications(t *testing.T) {
 	apps, hosts := applications, 2
 	if testing.Short() {
-		apps = slices.DeleteFunc(slices.Clone(apps), func(a app) bool { return !a.quick })
+		apps = quickApplications()
 		hosts = 1
 	} else if !isDebian12() {
 		others := []string{"postgresql", mariaDB.name, "postfix", "cron"} // see debian12Packages, and the head of the page
@@ -175,21 +175,47 @@ type servers struct {
 // takeOver types the page. The files of web1 are imported. Those of web2 differ, and are newer than the values.
 func (s servers) takeOver() {
 	s.setUp(s.host("web1"), markImported)
+	s.run("web1", "syncagent put /config/motd hello\n"+ // the page adds to a services file
+		`printf '"@hosts":\n  mirrors:\n    - {name: motd, prefix: /config/motd, dir: /etc/motd}\n' | syncagent services apply -`)
+	s.readEtc(func() {
+		if other := s.hosts["web2"]; other != nil {
+			s.setUp(other, markStray)
+		}
+	})
+}
+
+// readEtc types the lines and entries of the applications. It calls imported when their files are in the store.
+func (s servers) readEtc(imported func()) {
+	apply := s.addEntries("")
+	apply.with = map[string]string{"--wait all": "--wait all --timeout 10m"}
 	s.read("docs/etc.md",
+		example{begins: "syncagent acl show", on: "admin"},
 		example{begins: "syncagent import", on: "web1", adapt: func(lines string) string { return s.selected(lines, "\n", " /etc/") }},
-		example{begins: `"@hosts":`, on: "web1", saveAs: "services.yaml", adapt: func(file string) string {
-			if other := s.hosts["web2"]; other != nil {
-				s.setUp(other, markStray)
-			}
-			head, definitions, _ := strings.Cut(file, "mirrors:\n")
-			return head + "mirrors:\n" + s.selected(definitions, "\n\n", "name: ")
+		example{begins: "  mirrors:", adapt: func(block string) string {
+			imported()
+			s.entries = append(s.entries, "  mirrors:\n"+s.selected(strings.TrimPrefix(block, "  mirrors:\n"), "\n\n", "name: "))
+			return block
 		}},
-		example{begins: "syncagent services apply", on: "web1", with: map[string]string{"--wait all": "--wait all --timeout 10m"}},
+		apply,
 		example{
-			begins: "syncagent edit /etc/hosts", on: "web1", then: "web1: runuser -u nobody getent ahostsv4 db",
+			begins: "syncagent edit /etc/hosts", on: "admin", then: "web1: runuser -u nobody getent ahostsv4 db",
 			with: map[string]string{"syncagent": `umask 027; EDITOR="sed -i '1a 10.77.0.20 db'" syncagent`},
 		},
 	)
+}
+
+// quickApplications returns those that need none of applicationPackages.
+func quickApplications() []app {
+	return slices.DeleteFunc(slices.Clone(applications), func(a app) bool { return !a.quick })
+}
+
+func readQuickEtc(r *reader) {
+	servers{r, quickApplications()}.readEtc(func() {})
+}
+
+func etcDelivers(r *reader, hosts string) {
+	r.run("admin", `EDITOR="sed -i '1a 10.77.0.21 cache'" `+typedAgain(r.t, "docs/etc.md", "syncagent edit"))
+	r.each(onEach(hosts, "getent ahostsv4 db; getent ahostsv4 cache"), r.run)
 }
 
 // selected returns the parts of a text that name one of the applications after lead.

@@ -38,7 +38,7 @@ func fleetOf(t *testing.T, hosts, members int) *reader {
 
 // TestFleet: the host that is no bootstrap host starts first, and the hosts are wiped for the way without a shared secret.
 func TestFleet(t *testing.T) {
-	const wipe = "systemctl disable --now syncagent-mirror@web syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"
+	const wipe = "systemctl disable --now syncagent; rm -rf /etc/syncagent/* /var/lib/syncagent fleet syncagent.yaml\n"
 	r := network(t, 3, 0)
 	r.run("web1", typedAgain(t, guide, "syncagent init --fleet"))
 	r.each(handOut("fleet/syncagent.yaml", "web1", "web2", "web3"), r.run)
@@ -58,19 +58,17 @@ func TestFleet(t *testing.T) {
 		},
 		example{
 			begins: "mirrors:", on: "web2",
-			before: `web2: syncagent put /conf/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,
-			then: "web2: runuser -u nobody -- grep shared /run/syncagent/conf/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +
-				"web2: sed s,/run/syncagent/,/srv/, /etc/syncagent/syncagent.yaml >draft; syncagent config check --config draft 2>&1 | grep ReadWritePaths=-/srv/conf",
+			before: `web2: syncagent put /config/app/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,
+			then: "web2: runuser -u nobody -- grep shared /run/syncagent/app/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +
+				"web2: sed s,/run/syncagent/,/srv/, /etc/syncagent/syncagent.yaml >draft; syncagent config check --config draft 2>&1 | grep ReadWritePaths=-/srv/app",
 		},
+		example{begins: "syncagent cert server", except: "TestRecipes types it"},
+		example{begins: "scp", except: "TestRecipes types it"},
 	)
 	r.read("docs/joining.md",
-		example{begins: "- hosts: all", except: "Ansible takes the steps of other blocks"},
-		example{
-			begins: "echo 'include", on: "web1 web2 web3", before: "web1: " + newCertificate + "; echo '" + httpsSite + "' >www/https.conf",
-			then: "web1: syncagent import www /certs/web/www --wait all --for triggered\nweb1: " + servedByAll,
-		},
-		example{begins: "#cloud-config", except: "so does cloud-init"},
-		example{begins: "web1$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
+		example{begins: "- hosts: all", except: "TestRecipes takes its steps"},
+		example{begins: "#cloud-config", except: "TestRecipes takes its steps"},
+		example{begins: "admin$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
 		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3") + "web3: " + setUpByJoin},
 		example{
@@ -90,7 +88,6 @@ func TestFleet(t *testing.T) {
 
 const (
 	newCertificate = "mkdir -p www; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=www -keyout www/privkey.pem -out www/fullchain.pem"
-	httpsSite      = "server { listen 443 ssl; ssl_certificate /etc/ssl/web/www/fullchain.pem; ssl_certificate_key /etc/ssl/web/www/privkey.pem; return 200; }"
 	servedByAll    = "for host in web1 web2 web3; do curl -sS --cacert www/fullchain.pem --connect-to www:443:$host:443 https://www/; done"
 )
 

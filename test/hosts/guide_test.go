@@ -25,27 +25,34 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestGuide types the guide on three hardened hosts without the package. It adds no step but the copy of the shared file.
-// The page on waves then continues on that fleet.
-func TestGuide(t *testing.T) {
-	const all = "web1 web2 web3"
-	onAll := func(script string) string {
-		return "web1: " + script + "\nweb2: " + script + "\nweb3: " + script + "\n"
+// threeHosts are those of the guide.
+const threeHosts = "web1 web2 web3"
+
+// onEach returns the steps that run a script on some hosts.
+func onEach(hosts, script string) (steps string) {
+	for name := range strings.FieldsSeq(hosts) {
+		steps += name + ": " + script + "\n"
 	}
-	// A wrong certificate fails this request.
-	serve := func(text string) string {
-		return "web1: for host in " + all + "; do curl -sS --cacert nginx/tls/www.crt --connect-to ::$host https://www.example.com/ | " +
-			`grep "` + text + ` from $host" || exit; done` + "\n"
-	}
-	r := network(t, 3, 0)
-	r.harden()
+	return steps
+}
+
+// serve returns the step that asks the hosts for the guide's site. A wrong certificate fails it.
+func serve(text string) string {
+	return "web1: for host in " + threeHosts + "; do curl -sS --cacert nginx/tls/www.crt --connect-to ::$host https://www.example.com/ | " +
+		`grep "` + text + ` from $host" || exit; done` + "\n"
+}
+
+// readGuide types the guide on three hosts without the package. It adds no step but the copy of the shared file.
+func readGuide(r *reader) {
+	r.t.Helper()
+	onAll := func(script string) string { return onEach(threeHosts, script) }
 	r.read(guide,
-		example{begins: "apt install", on: all, before: onAll(fetched)},
+		example{begins: "apt install", on: threeHosts, before: onAll(fetched)},
 		example{begins: "syncagent init --fleet", on: "web1"},
 		example{begins: "install -m 0600 syncagent.yaml", on: "web2 web3", before: handOut("fleet/syncagent.yaml", "web2", "web3")},
-		example{begins: "syncagent services enable", on: all},
+		example{begins: "syncagent services enable", on: threeHosts},
 		example{begins: "web1$ syncagent hosts"},
-		example{begins: "syncagent acl admit", on: "web1", with: map[string]string{"web1 web2": "web1" + domain + " web2" + domain}},
+		example{begins: "syncagent acl admit", on: "web1", with: map[string]string{"web1 web2": "web1" + r.domain + " web2" + r.domain}},
 		example{begins: "mkdir -p nginx", on: "web1"},
 		example{begins: "cat > services.yaml", on: "web1"},
 		example{begins: "web1$ curl", then: serve("hello") + onAll("! runuser -u nobody -- cat /etc/nginx/tls/www.key")},
@@ -53,6 +60,13 @@ func TestGuide(t *testing.T) {
 		example{begins: "web1$ sed 's/return", then: serve("hello")},
 		example{begins: "web1$ sed -i", then: serve("welcome") + "web1: syncagent hosts | grep -c ' ok ' | grep -x 3"},
 	)
+}
+
+// TestGuide types the guide on hardened hosts. The page on waves then continues on that fleet.
+func TestGuide(t *testing.T) {
+	r := network(t, 3, 0)
+	r.harden()
+	readGuide(r)
 	answered500 := 0
 	for _, h := range r.hosts {
 		if _, err := h.run(`grep '" 500 ' /var/log/nginx/access.log`); err == nil {

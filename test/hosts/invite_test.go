@@ -12,9 +12,9 @@ func TestAutoscaling(t *testing.T) {
 	given := func(name string) string { return strings.ReplaceAll(give, "NAME", name) }
 	r := network(t, 7, 1)
 	r.read("docs/autoscaling.md",
-		example{begins: "web1$ syncagent acl invite", then: "web1: mv /etc/syncagent/admin.key /mnt"},
+		example{begins: "admin$ syncagent acl invite", then: "web1: mv /etc/syncagent/admin.key /mnt"},
 		example{begins: "syncagent join", on: "web2", before: given("web2"), then: "web2: syncagent put /ready yes --wait web1"},
-		example{begins: "web1$ syncagent hosts -l"},
+		example{begins: "admin$ syncagent hosts -l"},
 	)
 	join := func(name string) {
 		r.each(given(name), r.run)

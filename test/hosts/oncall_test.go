@@ -40,12 +40,12 @@ syncagent services apply services.yaml --wait all`
 	// A value with a TTL passes a stopped change. Once it is loaded, each mirror has acted on all that came before it.
 	const settled = "web1: date +%N | syncagent put /config/nginx/settled - --ttl 1h" + loaded
 
-	// The runbook links to the renewal of the invitation. The admin key is not in its default place here.
+	// The runbook links to the renewal of the invitation.
 	inOneLine := func(begins string) string {
 		return strings.ReplaceAll(strings.TrimSpace(typedAgain(t, "docs/joining.md", begins)), "\n", "; ")
 	}
 	install := inOneLine("install -m 0600 invitation") + "; syncagent services enable\n"
-	renewal := "web1: " + inOneLine("syncagent acl invite @hosts --permanent --until 365d > invitation") + " --admin-key fleet/admin.key\n" +
+	renewal := "web1: " + inOneLine("syncagent acl invite @hosts --permanent --until 365d > invitation") + "\n" +
 		handOut("invitation", "web2") + "web2: " + strings.TrimSpace(setUpByJoin) + "\nweb1: " + install + "web2: " + install +
 		"web1: for try in $(seq 60); do syncagent hosts -l | grep -c invite-hosts-2 | grep 2 && break; sleep 1; done\n"
 
@@ -59,6 +59,7 @@ mkdir -p nginx/conf.d; echo 'server { listen 81; return 200 good; }' >nginx/conf
 echo 'keeps the mirror from holding the removal of its last file' >nginx/README; syncagent put /config/nginx/README @nginx/README
 syncagent import nginx /config/nginx --key deploy.key --wait all`)
 	r.run("web1", services+"; rm /etc/syncagent/admin.key; date -u +%FT%T.%3NZ >good-at")
+	r.host("web1").login = "export SYNCAGENT_ADMIN_KEY=fleet/admin.key\n"
 	r.read("docs/oncall.md",
 		example{
 			begins: "syncagent rm", on: "web1", with: map[string]string{"erase": "erase -y"},
@@ -90,7 +91,7 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 		example{begins: "syncagent acl admit", on: "web1", then: "web1: ! " + writes("again") + oldKey},
 		example{begins: "syncagent import", on: "web1", then: serve(all, "good")},
 
-		example{begins: "web1$ syncagent acl revoke web3", before: "web3: " + writes("kept") + loaded},
+		example{begins: "admin$ syncagent acl revoke web3", before: "web3: " + writes("kept") + loaded},
 		example{
 			begins: "syncagent acl revoke invite-hosts", on: "web1", before: renewal + "web3: " + lost,
 			then: settled + serve("web1 web2", "kept") + "web3: " + startsFromFile + " --no-block\nweb3: syncagent status | grep 'it is revoked'",

@@ -1,24 +1,45 @@
 package hosts
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+)
 
-// TestRemote types the recipes for machines without an agent. web3 is the machine of the CI job.
-func TestRemote(t *testing.T) {
-	network(t, 3, 1).read("docs/remote.md",
-		example{
-			begins: "ssh root@web1", on: "web1", with: map[string]string{"ssh root@web1 ": ""}, // these hosts have no sshd
-			before: "web1: echo one >app.ini; mv /etc/syncagent/admin.key .\n" +
-				"web2: syncagent join TOKEN; systemctl enable --now syncagent",
-			then: "web2: syncagent get /conf/app.ini | grep one",
+// readRemote types the recipes for machines without an agent.
+func readRemote(r *reader) {
+	r.read("docs/remote.md",
+		example{ // these hosts have no sshd, so web2 gets the files that ssh would read
+			begins: "ssh root@web2", on: "web2", with: map[string]string{"ssh root@web2 ": "", "scp services.yaml root@web2:": ""},
+			before: "admin: syncagent services show >services.yaml\nweb2: echo one >app.ini\n" +
+				"lab: cd /mnt/" + outside + "/root/root; cp -rp fleet services.yaml /mnt/web2/root/root/",
+			then: "web2: rm -rf fleet\nweb3: syncagent get /config/app.ini | grep one",
 		},
+		example{begins: "syncagent acl admit", on: "admin"},
 		example{
-			begins: "export SYNCAGENT_SERVER", on: "web3", with: map[string]string{"export ": `export CI_KEY="$(cat ci.key)" `},
-			before: "web1: mv admin.key /etc/syncagent; " + servesTLS + `
-				web1: syncagent acl admit "$(syncagent id new ci --out ci.key)" --group ''
-				web1: syncagent acl show | sed '/^serial/a ci /conf rw' >policy.txt; syncagent acl apply policy.txt
-				lab: install -m 600 /mnt/web1/root/root/ci.key /mnt/web1/root/etc/syncagent/ca.crt /mnt/web3/root/root/
-				web3: mkdir conf; echo two >conf/new.ini`,
-			then: "web2: syncagent history /conf/new.ini | grep -w ci; ! syncagent get /conf/app.ini",
+			begins: "export SYNCAGENT_SERVER", on: "ci",
+			before: "admin: cp fleet/ca.crt job; mv ci.key job\nci: mkdir sites; " + writesSite("old", "listen 8082") + "; " + writesSite("shop", "listen 8083"),
+			then:   "web3: curl -fsS localhost:8082 | grep old\nweb2: syncagent history /config/nginx/sites-enabled/shop | grep -w ci",
 		},
 	)
+	out, err := r.host("ci").run(writesSite("shop", "lissten 8083") + "\n" + deploys(r))
+	if err == nil || strings.Count(out, `unknown directive "lissten"`) != 1 {
+		r.t.Errorf("a job whose site is refused must fail, and print nginx's error once; got %v\n%s", err, out)
+	}
+	r.run("ci", "rm sites/old; "+writesSite("shop", "listen 8083")+"\n"+deploys(r))
+	r.run("web3", "test ! -e /etc/nginx/sites-enabled/old")
+}
+
+func remoteDelivers(r *reader, hosts string) {
+	r.run("ci", writesSite("new", "listen 8082")+"\n"+deploys(r))
+	r.eachSoon(onEach(hosts, "curl -fsS localhost:8082 | grep new; curl -fsS localhost:8083 | grep shop"))
+}
+
+// writesSite returns the command that gives the job's repository a site which answers with its name.
+func writesSite(name, listen string) string {
+	return fmt.Sprintf("echo 'server { %s; return 200 %s; }' >sites/%[2]s", listen, name)
+}
+
+// deploys returns the commands of the job.
+func deploys(r *reader) string {
+	return typedAgain(r.t, "docs/remote.md", "export SYNCAGENT_SERVER")
 }

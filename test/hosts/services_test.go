@@ -16,6 +16,22 @@ const domains = `for name in www.example.com shop.example.org; do
 	syncagent import "$name" "/certs/web/$name"
 done`
 
+// firstServices publishes a services file with the guide's mirror, and a template in its directory that includes the sites of domains.
+const firstServices = `syncagent put /config/nginx/conf.d/site.conf '# no site'
+syncagent put /templates/sites 'include /etc/ssl/web/*/*.conf;'
+syncagent services apply - --wait all <<'END'
+"@hosts":
+  mirrors:
+    - name: nginx
+      prefix: /config/nginx
+      dir: /etc/nginx
+      check: nginx -t
+      on_change: systemctl reset-failed nginx; systemctl reload-or-restart nginx
+      rollback: true
+  templates:
+    - {name: sites, source: /templates/sites, from_store: true, destination: /etc/nginx/conf.d/sites.conf, on_change: systemctl reload-or-restart nginx}
+END`
+
 // servesBoth succeeds on a host that serves each domain with its own certificate.
 const servesBoth = `for name in www.example.com shop.example.org; do ` +
 	`curl -sS --cacert /etc/ssl/web/$name/fullchain.pem --connect-to ::localhost https://$name | grep -x $name; done`
@@ -24,14 +40,18 @@ const servesBoth = `for name in www.example.com shop.example.org; do ` +
 // host joins while the first is off.
 func TestServices(t *testing.T) {
 	const (
-		settings = "/etc/syncagent/mirror-certs.env"
-		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@certs | grep -c '^Started syncagent.mirror.certs'"
+		settings = "/etc/syncagent/mirror-nginx.env"
+		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@nginx | grep -c '^Started syncagent.mirror.nginx'"
 	)
 	give := func(name string) string {
 		return strings.ReplaceAll("lab: install -m 600 /mnt/web1/root/root/invitation /mnt/NAME/root/root/\nNAME: mv invitation /run/\n", "NAME", name)
 	}
-	all := func(script string) string { return "web1: " + script + "\nweb2: " + script + "\nweb3: " + script }
+	all := func(script string) string { return onEach(threeHosts, script) }
 	r := network(t, 4, 0)
+	r.entries = []string{typedAgain(t, "docs/certificates.md", "  mirrors:")}
+	addsCertificates := r.addEntries(all(servesBoth))
+	addsCertificates.before = "web1: bash -e /root/first-services"
+	r.run("web1", "cat >first-services <<'EOF'\n"+domains+"\n"+firstServices+"\nEOF")
 	began := time.Now()
 	r.read("docs/services.md",
 		example{begins: "web1$ syncagent init --services"},
@@ -39,9 +59,9 @@ func TestServices(t *testing.T) {
 			begins: "syncagent join", on: "web2 web3", before: give("web2") + give("web3"),
 			then: "web1: syncagent hosts | grep -c ' ok ' | grep 3\nweb2: syncagent status | grep /syncagent/services\nweb3: syncagent status | grep /syncagent/services",
 		},
-		example{begins: "cat > services.yaml", on: "web1", before: "web1: " + strings.NewReplacer("do\n", "do ", "\\\n", "", ";\n", "; ", "\n", "; ").Replace(domains), then: all(servesBoth)},
-		example{begins: "web1$ sed -i", then: all("grep -q TIMEOUT " + settings)},
-		example{begins: "web1$ sed '0,/nginx -t", then: all("! grep wrong "+settings) + "\nweb1: syncagent hosts | grep -c ' ok ' | grep 3"},
+		addsCertificates,
+		example{begins: "admin$ syncagent services show", then: all("grep -q TIMEOUT " + settings)},
+		example{begins: "admin$ sed '0,/nginx -t", then: all("! grep wrong "+settings) + "web1: syncagent hosts | grep -c ' ok ' | grep 3"},
 	)
 	t.Log("the page took", time.Since(began).Round(time.Second))
 	counts := map[string]int{}

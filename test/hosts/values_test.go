@@ -25,43 +25,6 @@ func TestValues(t *testing.T) {
 	)
 }
 
-// TestSecrets: web1 writes, web2 runs the application, and web3 may not read its password. web4 joins with its directories moved.
-func TestSecrets(t *testing.T) {
-	const current = `web2: syncagent get /secrets/shop/db-password | cmp - /run/started-with` + "\n"
-	const noLineFeed = "web2: syncagent get /secrets/shop/db-password | wc -c | grep -x 48"
-	r := fleetOf(t, 4, 3)
-	r.run("web1", `syncagent acl admit web1 --group @trusted
-syncagent acl show | sed 's|^@hosts  */  *rw$|@trusted / rw|' >policy.txt; syncagent acl apply policy.txt --keep`)
-	shop := rules("group @shop")
-	shop.with = map[string]string{}
-	for _, name := range []string{"web2", "web3"} {
-		shop.with[name] = r.run(name, `syncagent id | awk 'NR == 1 {printf "%s", $1}'`)
-	}
-	r.read("docs/secrets.md",
-		shop,
-		example{begins: "web1$ syncagent acl can"},
-		example{begins: "openssl rand", on: "web1", then: "web3: ! syncagent get /secrets/shop/db-password\n" + noLineFeed},
-		example{
-			begins: "syncagent mirror", on: "web2",
-			before: "web2: useradd shop; useradd other\n" + application("shop", "cat /run/shop-secrets/db-password >/run/started-with; true"),
-			then: current + "web2: runuser -u shop cat /run/shop-secrets/db-password\n" +
-				"web2: ! runuser -u other cat /run/shop-secrets/db-password",
-		},
-		example{begins: "(umask 077", on: "web1", then: current + noLineFeed},
-		example{
-			begins: "syncagent rm", on: "web1", with: map[string]string{"erase": "erase -y"},
-			before: "web1: printf taken-back | syncagent put /secrets/shop/api-token - --wait all --for triggered\n" +
-				"web1: grep -rq taken-back /var/lib/syncagent\nweb2: grep -rq taken-back /var/lib/syncagent",
-			then: current + "web1: ! grep -rs taken-back /var/lib/syncagent*\nweb2: ! grep -rs taken-back /var/lib/syncagent* /run/shop-secrets",
-		},
-		example{begins: "syncagent compact", on: "web1 web2", then: current},
-		example{begins: "for dir in", on: "web4"},
-		example{begins: "web1$ age", except: "age is not on these hosts"},
-	)
-	r.run("web1", "syncagent token")
-	r.run("web4", "syncagent join TOKEN --name web4; systemctl enable --now syncagent; ls /secure/etc/syncagent/identity.key /secure/var/lib/syncagent/store")
-}
-
 // TestComingFrom types the recipes for what other tools have built in.
 func TestComingFrom(t *testing.T) {
 	r := network(t, 2, 2)
