@@ -80,6 +80,7 @@ var below = map[string][]string{
 	"internal/lease":         {"crdtstore/record", "internal/filemode"},
 	"internal/optional":      {"crdtstore/record"},
 	"internal/conflict":      {"crdtstore/record"},
+	"internal/restartlock":   {"crdtstore/record"},
 	"internal/progress":      {"crdtstore/record"},
 	"acl":                    {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":                {},

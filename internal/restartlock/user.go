@@ -1,0 +1,23 @@
+package restartlock
+
+// User takes locks for the changes of one mirror. None of its methods blocks, and all are safe for concurrent use.
+type User interface {
+	// AtGate reports whether a change has all locks that it needs. It is called whenever the mirror or its waves may have moved on.
+	// Paths are those of the change that waits. None waits once it has been let through, although its commands are yet to come.
+	// Due says that the waves would let it through now. Only then are locks to be taken for it.
+	AtGate(paths []string, due bool) bool
+	// Wait says why the mirror waits for a lock; empty: it does not.
+	Wait() string
+	// Skip lets the next run start without the lock, because an operator has said so.
+	Skip()
+}
+
+// Permit reports whether a command may start now, and asks for the lock otherwise. Again is closed when it is worth another call.
+type Permit func() (ok bool, again <-chan struct{})
+
+// Use is what a mirror does with the lock at one moment. With the zero value it is done with it.
+type Use struct {
+	Works  bool // files change, or a command runs or has yet to run for the first time
+	Fails  bool // the last run of a command or of the probe has failed
+	Probes bool // the probe has not passed since the last command
+}
