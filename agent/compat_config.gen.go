@@ -288,6 +288,8 @@ type MirrorConfig struct {
 	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
 	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
 	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
+	// the hosts that name this prefix run their commands one at a time, and only while all of them answer (docs/restart-lock.md)
+	RestartLock string `yaml:"restart_lock" is:"lock" modes:"pull both" example:"/locks/etcd" flag:"run commands one host at a time, among the hosts that name this <PREFIX>"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
@@ -379,7 +381,9 @@ type TemplateConfig struct {
 	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
 	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
 	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
-	Paused      bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
+	// the hosts that name this prefix run their commands one at a time, and only while all of them answer (docs/restart-lock.md)
+	RestartLock string `yaml:"restart_lock" is:"lock" modes:"pull both" example:"/locks/etcd" flag:"run commands one host at a time, among the hosts that name this <PREFIX>"`
+	Paused      bool   `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").

@@ -41,6 +41,8 @@ var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 type check struct {
 	from    origin
 	written map[string]*token.Position // the keys that a file has, even with a zero value; may be nil
+	// triggers are those of the configuration, which give a mirror commands besides its own.
+	triggers []TriggerConfig
 
 	faults   Faults
 	warnings Faults // settings that are accepted, but have no effect

@@ -82,6 +82,8 @@ type ChangeConfig struct {
 	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
 	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
 	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
+	// the hosts that name this prefix run their commands one at a time, and only while all of them answer (docs/restart-lock.md)
+	RestartLock string `yaml:"restart_lock" is:"lock" modes:"pull both" example:"/locks/etcd" flag:"run commands one host at a time, among the hosts that name this <PREFIX>"`
 }
 
 // DebounceConfig delays commands: they start when nothing changed for Min, but at the latest Max after the first change.
@@ -168,6 +170,7 @@ func (r Retries) MarshalText() ([]byte, error) {
 
 func (c *Config) checkMirrors(k *check, names map[string]string) {
 	var dirs mirror.Dirs
+	k.triggers = c.Triggers
 	for i, m := range c.Mirrors {
 		key := fmt.Sprintf("mirrors[%d]", i)
 		if m.Prefix != "" {

@@ -18,7 +18,7 @@ import (
 // these say what must hold for a setting, whether it stands in the file, in flags or in the services file:
 //
 //	required    it must be set; on the command line it is an argument
-//	is          what else its value is, see check.value: command, pattern, user, group, timeout, splay or waves
+//	is          what else its value is, see check.value: command, pattern, user, group, timeout, splay, waves or lock
 //	modes       the modes of a mirror in which it has a meaning
 //	needs       settings of which one must be set, too
 //	conflicts   a setting that must not be set
@@ -139,6 +139,9 @@ func (k *check) value(e entry, s setting, key string) {
 		}
 		if is == "group" && k.from == fromFile {
 			k.group(key, value)
+		}
+		if is == "lock" && value != "" {
+			k.lock(e, key, value)
 		}
 	}
 }

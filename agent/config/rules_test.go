@@ -43,6 +43,17 @@ func TestRulesByOrigin(t *testing.T) {
 		{"mode: push, check: x", fails, fails, fails},
 		{"mode: both, swap: directory", fails, fails, fails},
 		{"conflict_copy: true", fails, fails, fails},
+		{"on_change: x, restart_lock: /locks/a/", ok, ok, ok},
+		{"triggers_dir: /etc/t, restart_lock: /locks/a", ok, ok, ok},
+		{"restart_lock: /locks/a", fails, fails, fails},
+		{"check: x, probe: x, restart_lock: /locks/a", fails, fails, fails},
+		{"mode: push, triggers_dir: /etc/t, restart_lock: /locks/a", fails, fails, fails},
+		{"on_change: x, restart_lock: /a", fails, fails, fails},
+		{"on_change: x, restart_lock: /a/lock", fails, fails, fails},
+		{"on_change: x, restart_lock: /", fails, fails, fails},
+		{"on_change: x, restart_lock: locks", fails, fails, fails},
+		{"on_change: x, restart_lock: /.sys/lock", fails, fails, fails},
+		{"on_change: x, restart_lock: '/locks/{self}'", fails, fails, fails},
 		{"drift: never", fails, fails, fails},
 		{"include: ['[']", fails, fails, fails},
 	} {
@@ -72,7 +83,7 @@ func TestTagsNameWhatExists(t *testing.T) {
 		for tag, known := range map[string][]string{
 			"needs": keys, "conflicts": keys,
 			"modes":     {"pull", "push", "both"},
-			"is":        {"command", "pattern", "user", "group", "timeout", "splay", "waves"},
+			"is":        {"command", "pattern", "user", "group", "timeout", "splay", "waves", "lock"},
 			"tolerated": origins,
 		} {
 			for _, s := range e {

@@ -48,6 +48,9 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Hold:         time.Duration(mc.Hold),
 		Log:          s.Log,
 	}
+	if mc.RestartLock != "" && len(o.Waves) == 0 { // a change waits for the lock at their gate
+		o.Waves = []string{"all"}
+	}
 	if mc.ConflictCopy {
 		o.ConflictCopy = s.Host
 	}

@@ -44,7 +44,7 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "strict-expiry")
 	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete")
 	cli.GroupFlags(cmd, "commands", "check", "check-in-place", "on-change", "rollback", "probe", "command-timeout", "debounce", "splay", "triggers-dir")
-	cli.GroupFlags(cmd, "waves", "waves", "hold", "share-output")
+	cli.GroupFlags(cmd, "waves", "waves", "hold", "share-output", "restart-lock")
 	cli.GroupFlags(cmd, "containers and your own units", "state-dir", "sign-off")
 }
 
@@ -96,6 +96,20 @@ func checkSettings[T config.MirrorConfig | config.TemplateConfig](env *cli.Env, 
 	}
 	for _, w := range warnings {
 		env.Warn("%s", describe(w))
+	}
+	return nil
+}
+
+// checkRestartLock refuses a lock for a command that could not keep it. Lasts says that the command runs until it is stopped, installs
+// a service that does, or changes nothing.
+func checkRestartLock(env *cli.Env, lock string, lasts bool) error {
+	switch {
+	case lock == "":
+	case env.Server.Address != "":
+		return cli.Usagef("--restart-lock and --server exclude each other: the agent of this host takes the lock")
+	case !lasts:
+		return cli.Usagef("--restart-lock cannot be used in a single run, which could not keep the lock after a failure").
+			WithHint("use mirror without --once, render with --follow, or --service")
 	}
 	return nil
 }
