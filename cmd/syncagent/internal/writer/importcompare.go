@@ -130,7 +130,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 			return err
 		}
 		i.report.Written++
-		i.noteMode(path, v.Value, old, next.mode, len(v.content) == 0)
+		i.noteMode(path, v.Value, old, next.mode, v.content)
 		i.intend(put, next.sum)
 		if i.Diff {
 			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))

@@ -44,10 +44,12 @@ type Importer struct {
 	report  importReport
 	modes   modeWarnings
 	private madePrivate
-	kubelet kubeletCopies
-	started time.Time
-	source  string // the name of the input
-	dir     string // whose files are taken; empty: the input is a stream, or one file
+
+	newlyPrivate newlyPrivate
+	kubelet      kubeletCopies
+	started      time.Time
+	source       string // the name of the input
+	dir          string // whose files are taken; empty: the input is a stream, or one file
 
 	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                 // of their content

@@ -40,7 +40,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	file, again := value.(io.Seeker)
 	next := after(put, v, old, old.sum)
 	if i.Diff {
-		i.noteMode(path, v, old, next.mode, false)
+		i.noteMode(path, v, old, next.mode, nil)
 		differs, err := i.diffPut(ctx, put, v, value)
 		if differs {
 			i.report.Written++
@@ -128,7 +128,7 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	switch {
 	case err == nil:
 		i.report.Written++
-		i.noteMode(path, l.value, l.old, l.mode, false)
+		i.noteMode(path, l.value, l.old, l.mode, nil)
 		i.intendLarge(ctx, l.put, done.GetVersion())
 	case errors.Is(err, errUnchanged):
 		i.keep(l.put, l.value, l.old)

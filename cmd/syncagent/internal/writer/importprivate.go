@@ -21,19 +21,27 @@ type madePrivate struct {
 
 func isPublic(mode uint32) bool { return mode == 0 || mode&0o004 != 0 }
 
-// noteMode collects the warnings about a put that leaves a path with a mode.
-func (i *Importer) noteMode(path string, v *convert.Value, old shown, mode uint32, empty bool) {
+// isEmpty reports whether the content of a value has no bytes. That of a large one is nil.
+func isEmpty(content []byte) bool { return content != nil && len(content) == 0 }
+
+// noteMode collects the warnings about a put that leaves a path with a mode. Content is nil if it is large.
+func (i *Importer) noteMode(path string, v *convert.Value, old shown, mode uint32, content []byte) {
 	i.modes.add(path, v, old.mode, mode)
-	if v.Chosen || old.version == "" || !isPublic(old.mode) || isPublic(mode) {
+	if v.Chosen || !isPublic(old.mode) || isPublic(mode) {
+		return
+	}
+	if old.version == "" {
+		i.newlyPrivate.add(path, v, mode, content)
 		return
 	}
 	i.private.named.add(fmt.Sprintf("%s (%s to %04o)", path, modeText(old.mode), mode))
-	i.private.paths.add(repair{mode: old.mode, empty: empty}, path)
+	i.private.paths.add(repair{mode: old.mode, empty: isEmpty(content)}, path)
 }
 
 // printModes prints all warnings about modes.
 func (i *Importer) printModes() {
 	i.modes.print(i.env)
+	i.printNewlyPrivate()
 	if i.private.named.count == 0 {
 		return
 	}

@@ -1,0 +1,64 @@
+package writer
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+// Under a strict umask every new file is private, and so is its value. Imports of keys rely on that, so the mode is stored. But a
+// web server then refuses a new page, so the import says how to publish such values.
+
+// newlyPrivate collects the new values that have a private mode from the umask.
+type newlyPrivate struct {
+	named namedPaths
+	paths repairs // of those that are named
+}
+
+// hasModeOfUmask reports whether a value is stored with the mode that the umask gives to a new file or program.
+func hasModeOfUmask(v *convert.Value, mode uint32) bool {
+	fromFile := !v.Chosen && v.Mode == nil && v.File.Perm() == fs.FileMode(mode)
+	return fromFile && (mode == 0o666&^userfile.Umask() || mode == 0o777&^userfile.Umask())
+}
+
+// hasPrivateKey reports whether content has a key in PEM or a like format, which nobody should be advised to publish.
+func hasPrivateKey(content []byte) bool { return bytes.Contains(content, []byte("PRIVATE KEY")) }
+
+// add notes a new value with a private mode. Content is nil if it is large.
+func (n *newlyPrivate) add(path string, v *convert.Value, mode uint32, content []byte) {
+	if !hasModeOfUmask(v, mode) || hasPrivateKey(content) {
+		return
+	}
+	n.named.add(fmt.Sprintf("%s (%04o)", path, mode))
+	if n.named.count > maxNamedPaths {
+		return
+	}
+	r := repair{empty: isEmpty(content)}
+	if mode&0o100 != 0 {
+		r.mode = 0o755
+	}
+	n.paths.add(r, path)
+}
+
+// printNewlyPrivate prints the note about these values.
+func (i *Importer) printNewlyPrivate() {
+	n := &i.newlyPrivate
+	defer n.paths.close()
+	if n.named.count == 0 || i.env.Quiet {
+		return
+	}
+	subject := fmt.Sprintf("%d new values are", n.named.count)
+	if n.named.count == 1 {
+		subject = "1 new value is"
+	}
+	i.env.Note("%s private because of the umask %04o: %s", subject, userfile.Umask(), n.named)
+	if n.named.count > maxNamedPaths {
+		i.env.Hint("to let other users read their files, import them again with --mode default (programs with 0755), and --exclude all secrets")
+		return
+	}
+	i.env.Hint("to let other users read their files, run this once they are stored:")
+	n.paths.print(i.env, i.repairs)
+}
