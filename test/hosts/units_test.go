@@ -23,4 +23,22 @@ syncagent mirror /service /srv/service --service app --check 'judge /srv/service
 		h.must("! syncagent rm " + prefix + "/needed" + wait)
 		h.must("judge " + dir)
 	}
+	retriesTheAgent(h)
+}
+
+// retriesTheAgent takes away what systemd needs to start the agent. The unit must fail and come back, while that of a host without a
+// network is skipped.
+func retriesTheAgent(h *host) {
+	h.t.Helper()
+	for breaks, repairs := range map[string]string{
+		"mv /var/lib/syncagent /srv/data; ln -s /srv/data /var/lib/syncagent": "mv /var/lib/syncagent link; cp -a /srv/data /var/lib/new; mv -T /var/lib/new /var/lib/syncagent",
+		"sed -i s/^syncagent:/away:/ /etc/passwd":                             "sed -i s/^away:/syncagent:/ /etc/passwd",
+	} {
+		h.must("systemctl stop syncagent; " + breaks)
+		h.must("syncagent services enable 2>&1 | grep 'the agent has not started'")
+		h.must(repairs)
+		h.soon("syncagent status")
+	}
+	h.must(`systemctl stop syncagent-services syncagent; rm /etc/syncagent/identity.key; : >/etc/syncagent/syncagent.yaml
+systemctl start syncagent; systemctl is-active syncagent | grep -x inactive`)
 }

@@ -46,7 +46,7 @@ func Enable(ctx context.Context, env *cli.Env, wait bool) error {
 	if err := noteIdentity(ctx, &cfg); err != nil {
 		return err
 	}
-	if _, err := systemd.Ctl(ctx, "--quiet", "enable", "--now", filepath.Base(systemd.Agent.Unit), followerUnit); err != nil {
+	if err := startUnits(ctx); err != nil {
 		return err
 	}
 	env.Note("the agent runs, and this host follows the services of its groups")
@@ -55,6 +55,20 @@ func Enable(ctx context.Context, env *cli.Env, wait bool) error {
 		return nil
 	}
 	return awaitServices(ctx, env)
+}
+
+// startUnits enables the agent and the follower, and fails unless the agent then runs. systemctl also succeeds for a unit that it has
+// skipped. In the build of an image, it starts nothing and agrees to every question.
+func startUnits(ctx context.Context) error {
+	agent := filepath.Base(systemd.Agent.Unit)
+	_, err := systemd.Ctl(ctx, "--quiet", "enable", "--now", agent, followerUnit)
+	if err == nil {
+		_, err = systemd.Ctl(ctx, "is-active", agent)
+	}
+	if err != nil && ctx.Err() == nil {
+		return api.Errorf(api.CodeOf(err), "the agent has not started: %s", api.ErrorOf(err).Message).WithHint("`journalctl -u syncagent` says why")
+	}
+	return err
 }
 
 // noteIdentity keeps the public keys of the host and of its invitation where the agent cannot change them.
