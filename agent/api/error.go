@@ -128,8 +128,10 @@ func unreachable(err error) *Error {
 		if !isConnect || c.Code() != connect.CodeUnavailable && !cut {
 			return nil
 		}
-		return &Error{Code: CodeUnreachable, Message: "the agent's connection broke: " + err.Error(), Err: err,
-			Hint: "check whether it is running: syncagent status"}
+		return brokenConnection(err.Error(), err)
+	}
+	if op.Net == "unix" && op.Op != "dial" { // its address is the temporary name under which the agent has made the socket
+		return brokenConnection(op.Err.Error(), err)
 	}
 	at := "the address"
 	if op.Addr != nil {
@@ -153,6 +155,12 @@ func unreachable(err error) *Error {
 		e.Hint = "use sudo, or add your user to the group of the socket (api.socket_group, else syncagent): usermod -aG GROUP USER"
 	}
 	return e
+}
+
+// brokenConnection returns the error for a connection that the agent has accepted, and that has ended early.
+func brokenConnection(how string, err error) *Error {
+	return &Error{Code: CodeUnreachable, Message: "the agent's connection broke: " + how, Err: err,
+		Hint: "check whether it is running: syncagent status; its log says if it has closed connections because too many are open"}
 }
 
 // tlsFailure recognises that one side did not take the other's certificate.

@@ -30,6 +30,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/keyhint"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
@@ -71,6 +72,7 @@ type Listeners struct {
 	answering   sync.WaitGroup // all that get one
 
 	changed      pause.Signal
+	overflowed   pause.Signal  // a connection was closed for lack of room
 	interval     time.Duration // between two calls of Refresh
 	groupMissing bool          // the socket is not open to its group yet; owned by Open, then by Run
 }
@@ -105,7 +107,7 @@ func Open(c Config, o Options) (*Listeners, error) {
 
 func newListeners(o Options) *Listeners {
 	l := &Listeners{options: o, metrics: newMetrics(o.Registerer),
-		changed: pause.NewSignal(), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
+		changed: pause.NewSignal(), overflowed: pause.NewSignal(), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
 	l.auth = &tlsAuth{options: o, now: time.Now, rules: &l.rules}
 	return l
 }
@@ -129,15 +131,24 @@ func (l *Listeners) URL() string {
 func (l *Listeners) Token() string { return *l.token.Load() }
 
 // refused returns a function that reports connections beyond the limit of a listener: all of them in a metric, one a minute
-// in the log.
+// in the log, and by an alarm for as long as the listener is full.
 func (l *Listeners) refused(listener string) func() {
 	sometimes := rate.Sometimes{Interval: time.Minute}
 	return func() {
 		l.metrics.refused.Inc()
+		l.overflowed.Notify()
 		sometimes.Do(func() {
 			l.options.Log.Warn("connection closed, too many are open", "listener", listener, "limit", connLimit(),
 				"hint", "find the client that opens them and does not close them")
 		})
+	}
+}
+
+// reportFull raises or clears the alarms about listeners that have no room.
+func (l *Listeners) reportFull() {
+	l.options.Alarm(alarmcode.APIBusy, "api.socket", l.socket.conns.describeFull(true))
+	if l.tls != nil {
+		l.options.Alarm(alarmcode.APIBusy, "api.tls.listen", l.tls.conns.describeFull(false))
 	}
 }
 
@@ -209,9 +220,13 @@ func (l *Listeners) Run(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 			l.Refresh()
+			l.reportFull()
 			if l.groupMissing {
 				l.openToGroup()
 			}
+		case <-l.overflowed:
+			l.reportFull()
+			continue
 		case <-l.changed:
 		}
 		l.socket.Recheck()

@@ -1,8 +1,12 @@
 package listen
 
 import (
+	"cmp"
 	"container/list"
+	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -107,6 +111,23 @@ func (p *pool) unlink(c *conn) {
 	if conns.Len() == 0 {
 		delete(p.conns, c.owner)
 	}
+}
+
+// describeFull says who holds the most connections if the pool is full, and nothing otherwise.
+func (p *pool) describeFull(namesUser bool) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open < p.limit {
+		return ""
+	}
+	text := fmt.Sprintf("all %d connections are in use", p.limit)
+	if !namesUser || p.open == 0 {
+		return text
+	}
+	most := slices.MaxFunc(slices.Collect(maps.Keys(p.conns)), func(a, b owner) int {
+		return cmp.Or(cmp.Compare(p.conns[a].Len(), p.conns[b].Len()), cmp.Compare(b.uid, a.uid))
+	})
+	return fmt.Sprintf("%s: uid %d holds the most", text, most.uid)
 }
 
 // all returns the open connections.

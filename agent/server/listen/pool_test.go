@@ -2,7 +2,12 @@ package listen
 
 import (
 	"maps"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/internal/bubble"
 )
 
 func TestUsersShareConnections(t *testing.T) {
@@ -42,4 +47,28 @@ func TestRotatingPoolTakesTheNewest(t *testing.T) {
 	if surplus := p.add(&conn{}); surplus != old {
 		t.Error("the new connection is refused")
 	}
+}
+
+func TestFullSocketRaisesAnAlarm(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, _ := testListeners(Config{})
+		var alarm atomic.Value
+		l.options.Alarm = func(code, setting, message string) { alarm.Store(code + " " + setting + ": " + message) }
+		go l.Run(t.Context()) //nolint:errcheck // it only ends with the test
+		l.socket.conns.limit = 3
+		last := &conn{owner: owner{uid: 8}}
+		for _, c := range []*conn{{owner: owner{uid: 7}}, {owner: owner{uid: 7}}, last} {
+			l.socket.conns.add(c)
+		}
+		l.refused("api.socket")()
+		synctest.Wait()
+		if got := alarm.Load(); got != "api-busy api.socket: all 3 connections are in use: uid 7 holds the most" {
+			t.Errorf("at the limit: %v", got)
+		}
+		l.socket.conns.remove(last)
+		time.Sleep(refreshEvery + time.Second)
+		if got := alarm.Load(); got != "api-busy api.socket: " {
+			t.Errorf("with room again: %v", got)
+		}
+	})
 }
