@@ -44,7 +44,8 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 		case d.config.File == config.SystemFile:
 			e.Hint = "systemctl enable --now syncagent; if it does not start, journalctl -u syncagent says why"
 			if _, err := user.Lookup("syncagent"); err != nil { // the tar archive cannot create it
-				e.Hint = "the user syncagent does not exist: run systemd-sysusers syncagent.conf, then " + e.Hint
+				e.Hint = "the user syncagent must be local, but is not in /etc/passwd: run systemd-sysusers syncagent.conf " +
+					"(for a user from LDAP or SSSD, add its line by hand), then " + e.Hint
 			}
 		default:
 			e.Hint = "start it with syncagent agent --config " + shell.Quote(d.config.File)

@@ -215,8 +215,7 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 	case len(found) == 0 && userfile.IsRegular(name):
 		return nil, cli.Usagef("%s is a file", name).WithHint("to admit the hosts in its lines: syncagent acl admit @%s", shell.Quote(name))
 	case len(found) == 0:
-		return nil, api.Errorf(api.CodeNotFound, "no host %s waits for admission", name).
-			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
+		return nil, l.notFound(name)
 	case len(found) > 1:
 		var lines []string
 		for _, h := range found {
@@ -234,4 +233,26 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 			WithHint("if it is that host: syncagent acl admit %s", shell.Quote("identity "+own+" "+found[0].GetPeerId()))
 	}
 	return found[0], nil
+}
+
+// notFound returns the error for a name that means no host. It suggests those that have this name with or without a domain.
+func (l waitingList) notFound(name string) error {
+	var known []string
+	for _, h := range l.hosts {
+		known = append(known, h.GetName())
+	}
+	plain := l.policy.All.PlainNames()
+	for _, m := range l.policy.Members() {
+		known = append(known, cmp.Or(plain[m.Key], m.Alias))
+	}
+	alike := slices.DeleteFunc(known, func(other string) bool {
+		differsByDomain := strings.HasPrefix(other, name+".") || strings.HasPrefix(name, other+".")
+		return !differsByDomain || acl.CheckAlias(other) != nil // a host that waits chooses its own name
+	})
+	slices.Sort(alike)
+	err := api.Errorf(api.CodeNotFound, "no host %s waits for admission", name)
+	if len(alike) > 0 {
+		return err.WithHint("did you mean %s?", strings.Join(slices.Compact(alike), " or "))
+	}
+	return err.WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -107,10 +108,7 @@ func ownNames() ([]string, error) {
 	if err != nil {
 		return nil, cli.Usagef("no name of this host: %v", err).WithHint("name it: syncagent cert server HOST")
 	}
-	names := []string{name}
-	if name != "localhost" {
-		names = append(names, "localhost")
-	}
+	names := namesOfHost(name)
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of this host: %w", err)
@@ -121,4 +119,13 @@ func ownNames() ([]string, error) {
 		}
 	}
 	return names, nil
+}
+
+// namesOfHost returns a host name, the same without its domain, and localhost.
+func namesOfHost(name string) []string {
+	short, _, _ := strings.Cut(name, ".")
+	if short == "" || net.ParseIP(name) != nil {
+		short = name
+	}
+	return slices.Compact([]string{name, short, "localhost"})
 }
