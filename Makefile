@@ -103,6 +103,7 @@ fuzz: ## every fuzz target for FUZZTIME (10m)
 simulate: ## simulations and other tests of many cases with all of them; `make test-all` runs a sample
 	$(GO) test $(TESTFLAGS) -timeout 30m ./crdtstore -long
 	$(GO) test $(TESTFLAGS) ./crdtstore/internal/apply -seeds=300
+	$(GO) test $(TESTFLAGS) ./internal/restartlock -seeds=3000
 	$(GO) test $(TESTFLAGS) ./agent/client/datastore -skip 'Suite////Combinations' -long # these would take two minutes more
 	$(GO) test $(TESTFLAGS) ./sync/template -run NoFunction -calls=20
 	$(GO) test $(TESTFLAGS) -timeout 30m ./test/e2e -run '^Test(G1_Kill9|G5_Batch|G10_GarbageOnStreams|G11_CatchUp)' -long

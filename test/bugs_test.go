@@ -163,4 +163,8 @@ var bugs = []bug{
 	{"mode-not-set", by("sync/mirror", "TestModes"), []edit{{`err = fsys.SetAttrs(f, t.owner, t.group, w.Mode)`, skipped}}},
 	{"trust-root", by("sync/mirror", "TestG8_RootSwappedWhileRunning"), []edit{{`func (r *Root) Check() error {`, `SAME if BUG { return nil };`}}},
 	{"no-retry", by("sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"), []edit{{`limitAttempts && last && !stopped`, orBug}}},
+
+	// The restart lock.
+	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
+	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},
 }
