@@ -78,6 +78,7 @@ var below = map[string][]string{
 	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
 	"internal/lease":         {"crdtstore/record", "internal/filemode"},
+	"internal/lockadvice":    {"acl", "agent/api", "crdtstore/record"},
 	"internal/optional":      {"crdtstore/record"},
 	"internal/conflict":      {"crdtstore/record"},
 	"internal/restartlock":   {"crdtstore/record"},

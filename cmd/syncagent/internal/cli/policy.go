@@ -19,9 +19,12 @@ func (env *Env) Policy(ctx context.Context, paths ...string) (*Policy, error) {
 
 // AskPolicy is Policy for any request.
 func (env *Env) AskPolicy(ctx context.Context, request *apiv1.ShowRequest) (*Policy, error) {
-	return inforce.Ask(ctx, func(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
-		return Ask(ctx, env, env.Agent().Policy.Show, r)
-	}, request)
+	return inforce.Ask(ctx, env.ShowPolicy, request)
+}
+
+// ShowPolicy is the inforce.Show of the agent.
+func (env *Env) ShowPolicy(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
+	return Ask(ctx, env, env.Agent().Policy.Show, r)
 }
 
 // maxListed bounds the lines that one warning lists.

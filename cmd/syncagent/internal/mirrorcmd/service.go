@@ -62,6 +62,9 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 			return err
 		}
 	}
+	if away == nil {
+		warnOfLockRules(cmd.Context(), env, flagValue(cmd, "restart-lock"), status.GetPeerId())
+	}
 	if _, err := systemd.Ctl(cmd.Context(), "--quiet", "enable", s.Unit()); err != nil {
 		return err
 	}

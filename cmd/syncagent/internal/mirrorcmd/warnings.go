@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/filter"
+	"syncagent/internal/lockadvice"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -86,5 +88,24 @@ func wavesWarner(env *cli.Env, target string) func(string) {
 func warnOfServerWaves(env *cli.Env, waves []string) {
 	if len(waves) > 0 && env.Server.Address != "" {
 		env.Warn("--waves needs the agent of this host, and --server names another, so the command takes the newest values")
+	}
+}
+
+// warnOfWaves says so if the waves of a service or a running command have no effect at its prefix.
+func warnOfWaves(env *cli.Env, prefix string, settings *config.ChangeConfig) {
+	if warning := lockadvice.OfWaves(prefix, settings.Waves, settings.RestartLock); warning != "" {
+		env.Warn("%s", warning)
+	}
+}
+
+// warnOfLockRules says so if the policy keeps this host out of a restart lock. Lock may be empty.
+func warnOfLockRules(ctx context.Context, env *cli.Env, lock, peerID string) {
+	if lock == "" {
+		return
+	}
+	warning, hint, _ := lockadvice.OfHost(ctx, env.ShowPolicy, path.Clean(lock), peerID) // without a policy, the agent has an alarm
+	if warning != "" {
+		env.Warn("%s", warning)
+		env.Hint("%s", hint)
 	}
 }

@@ -112,7 +112,7 @@ func startFollower(ctx context.Context, env *cli.Env, client *client.Client, log
 	settings.ChangeConfig = config.ChangeConfig{
 		Check: slices.Concat(step, []string{"--check"}), CheckInPlace: true,
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
-		Timeout: config.Duration(3 * maxStart), Waves: []string{"1", "10%", "all"}, Hold: config.Duration(hold),
+		Timeout: config.Duration(3 * maxStart), Waves: followerWaves, Hold: config.Duration(hold),
 	}
 	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend}
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)

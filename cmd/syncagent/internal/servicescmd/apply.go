@@ -94,6 +94,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	running := askRunning(ctx, env, policy, before)
 	changes := showPlan(ctx, env, policy, groups, running, &file)
 	warnOfUnreadable(env, policy, &file)
+	warnOfLockRules(ctx, env, policy, &file)
 	warnOfStopped(ctx, env, running, &file)
 	if o.dryRun {
 		for _, rule := range rules {

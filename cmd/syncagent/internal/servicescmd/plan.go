@@ -1,6 +1,7 @@
 package servicescmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -64,10 +65,11 @@ func (e edit) title() string {
 func showPlan(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string, running runningFiles, file *services.File) (changes bool) {
 	hosts := services.HostsOf(policy)
 	for _, group := range groups {
-		p := planner{env: env, group: group, said: map[string]bool{}}
+		p := planner{env: env, group: group, next: map[string][]services.Definition{}, said: map[string]bool{}}
 		for _, h := range hosts {
 			if slices.Contains(h.Groups, group) {
 				p.hosts = append(p.hosts, h.Alias)
+				p.next[h.Alias], _ = file.For(h.Alias, h.Groups) // CheckAgainst has seen it
 			}
 		}
 		for _, s := range running.of(group) {
@@ -85,8 +87,9 @@ func showPlan(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []st
 type planner struct {
 	env   *cli.Env
 	group string
-	hosts []string        // their names
-	said  map[string]bool // hosts that run different files have edits in common
+	hosts []string                         // their names
+	next  map[string][]services.Definition // of each of them, from all its groups
+	said  map[string]bool                  // hosts that run different files have edits in common
 }
 
 func (p *planner) say(how func(string, ...any), format string, args ...any) {
@@ -105,20 +108,33 @@ func (p *planner) show(ctx context.Context, e edit) {
 			p.say(p.env.Note, "%s: %s to %s, %s", title, e.next.From, e.next.To, countOf(has))
 		}
 		p.warnOfNothing(e.next, has)
+		p.warnOfWaves(e)
 	}
-	if e.old == nil || e.next != nil && e.old.Heir([]services.Definition{*e.next}) != nil {
+	if e.old != nil && (e.next == nil || e.old.Heir([]services.Definition{*e.next}) == nil) {
+		p.showEnd(ctx, e)
+	}
+}
+
+// showEnd says what becomes of the files of a service that is removed, or that gets another prefix or destination.
+func (p *planner) showEnd(ctx context.Context, e edit) {
+	losers := p.losersOf(e.old)
+	if len(losers) == 0 && len(p.hosts) > 0 {
+		p.say(p.env.Note, "%s: another group keeps %s on all its hosts", e.title(), e.old.To)
 		return
 	}
-	had := services.Survey(ctx, p.env, e.old, p.hosts)
+	had := services.Survey(ctx, p.env, e.old, losers)
 	if e.next == nil {
-		p.say(p.env.Note, "%s: %s to %s, %s", title, e.old.From, e.old.To, countOf(had))
+		p.say(p.env.Note, "%s: %s to %s, %s", e.title(), e.old.From, e.old.To, countOf(had))
+	}
+	if e.next == nil || e.next.To != e.old.To {
+		p.warnOfEnd(e, losers)
 	}
 	switch {
 	case had.Unknown != "", e.old.Publishes():
 		p.say(p.env.Note, "%s: its files at %s stay, except those that it wrote of values with a TTL", e.old, e.old.To)
 		return
 	case len(had.Lasting) > 0:
-		p.say(p.env.Note, "%s: these files stay, and get no more changes from this definition: %s", e.old, cli.Some(had.Lasting))
+		p.say(p.env.Warn, "%s: these files stay, and get no more changes from this definition: %s", e.old, cli.Some(had.Lasting))
 	}
 	if len(had.Shrinking) > 0 {
 		p.say(p.env.Warn, "%s: these files stay, and are rendered once more without their values with a TTL: %s", e.old, cli.Some(had.Shrinking))
@@ -126,6 +142,26 @@ func (p *planner) show(ctx context.Context, e edit) {
 	if len(had.Expiring) > 0 {
 		p.say(p.env.Warn, "%s: these files have values with a TTL, and are removed: %s", e.old, cli.Some(had.Expiring))
 	}
+}
+
+// losersOf returns the hosts on which no group continues a service.
+func (p *planner) losersOf(old *services.Definition) []string {
+	return slices.DeleteFunc(slices.Clone(p.hosts), func(name string) bool {
+		own, err := old.On(name)
+		return err == nil && own.Heir(p.next[name]) != nil
+	})
+}
+
+// warnOfEnd warns that hosts lose the service for a directory or file. That happens by mistake when a file lacks earlier entries.
+func (p *planner) warnOfEnd(e edit, losers []string) {
+	how, what := "is removed", "updated"
+	if e.next != nil {
+		how = "moves to " + e.next.To
+	}
+	if e.old.Publishes() {
+		what = "published"
+	}
+	p.say(p.env.Warn, "%s %s, so %s will no longer be %s on %s", e.old, how, e.old.To, what, cmp.Or(cli.Some(losers), "its hosts"))
 }
 
 func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
