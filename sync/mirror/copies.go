@@ -24,8 +24,9 @@ import (
 // Copies only looks. It runs beside the mirror, and follows the way of a version so that it cannot miss one that moves on: first what is
 // being staged, then the journal, then the root, then the state directory.
 
-// copyKeeper is a Composer that knows which values its texts and its own files have. Package template describes the method.
+// copyKeeper is a Composer that knows which values its texts and its own files have. Package template describes the methods.
 type copyKeeper interface {
+	FollowTexts(texts func() ([]GoodText, bool))
 	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
 }
 
@@ -61,9 +62,28 @@ func (s *staging) all() []fileVersion {
 	return slices.Clone(s.files)
 }
 
+// texts returns the states that a composed file has, is getting or may get back. They are not known before the journal is open.
+func (m *Mirror) texts() (texts []GoodText, known bool) {
+	j := m.opened()
+	if j == nil {
+		return nil, false
+	}
+	for _, f := range m.staging.all() {
+		texts = append(texts, GoodText(f.Good))
+	}
+	j.EachVersion(m.o.canHoldBack(), func(_ string, v journal.Good) { texts = append(texts, GoodText(v)) })
+	return texts, true
+}
+
 // Copies returns what the mirror has of the wanted paths of its source, for the agent. It changes nothing, and works whether or not
 // the mirror runs. It blocks on the disk.
 func (m *Mirror) Copies(wanted func(path string) bool) (erasure.Copies, error) {
+	return m.CopiesBelow(wanted, everyDir)
+}
+
+// CopiesBelow is Copies for a caller that knows which prefixes may lie above a wanted path. The mirror may share its directory with a
+// large tree of other programs, and searches only those parts of it.
+func (m *Mirror) CopiesBelow(wanted, above func(path string) bool) (erasure.Copies, error) {
 	disk := fsys.SharedOS(m.o.File) // reading m.disk would count as progress of a mirror that hangs
 	staged := m.staging.all()
 	j := m.opened()
@@ -74,8 +94,9 @@ func (m *Mirror) Copies(wanted func(path string) bool) (erasure.Copies, error) {
 			return erasure.Copies{}, err
 		}
 	}
-	s := &copySearch{o: &m.o, j: j, inStep: len(staged) > 0, dirs: layout.NewSet(".")}
+	s := &copySearch{o: &m.o, j: j, walk: m.walkSelected, inStep: len(staged) > 0, dirs: layout.NewSet(".")}
 	s.concerns = func(rel string) bool { return wanted(m.o.absolute(rel)) }
+	s.leadsOn = func(dir string) bool { return m.o.File == "" && above(m.o.absolute(dir)) && !m.filter.SkipsDir(dir) }
 	s.isUnmanaged = func(rel string) bool {
 		return m.filter.Takes(rel) && m.withUnmanaged(j, rel, Progress{}).Unmanaged && m.hasFile(j, rel) // it may have been removed just now
 	}
@@ -105,8 +126,11 @@ type copySearch struct {
 	o           *Options
 	j           *journal.Journal
 	concerns    func(rel string) bool // the file may have a wanted value
+	leadsOn     func(dir string) bool // such a file may lie below the directory
 	isUnmanaged func(rel string) bool // see unmanaged.go
 	inStep      bool                  // temporary files are those of staging
+
+	walk func(in *tree.Tree, dir string, enters func(string) bool, visit func(string, fs.DirEntry)) // Mirror.walkSelected
 
 	now   journal.Summary // after versions
 	dirs  layout.Set      // that have files of the mirror
@@ -138,7 +162,7 @@ func (s *copySearch) addUses(files []fileVersion) {
 	}
 }
 
-// inRoot searches the directories that the mirror uses.
+// inRoot searches the directories that the mirror uses, and those of others that may have a concerned file.
 func (s *copySearch) inRoot(disk fsys.OS) error {
 	root, err := disk.OpenDir(s.o.Dir)
 	if err != nil {
@@ -146,6 +170,7 @@ func (s *copySearch) inRoot(disk fsys.OS) error {
 	}
 	top := tree.Of(root)
 	defer top.Close()
+	isForeign := func(dir string) bool { return !s.dirs[dir] && s.leadsOn(dir) }
 	for dir := range s.dirs {
 		entries, err := top.Entries(dir)
 		if unlessGone(err) != nil && !tree.IsObstacle(err) { // with a swap, the names of directories are links
@@ -159,14 +184,37 @@ func (s *copySearch) inRoot(disk fsys.OS) error {
 				s.addLeftoverIf(!s.inStep, path)
 			case rel == layout.PrevDir:
 				s.addLeftoverIf(len(s.now.Undo) == 0, path)
+			case rel == s.now.Generation:
+				s.inLiveGeneration(root)
 			case layout.IsGeneration(rel):
-				s.addLeftoverIf(rel != s.now.Generation && s.hasOtherVersion(root, rel), path)
-			case e.Type().IsRegular() && !s.hasBase(rel) && s.concerns(rel) && s.isUnmanaged(rel):
-				s.found.SetAside = append(s.found.SetAside, path)
+				s.addLeftoverIf(s.hasOtherVersion(root, rel), path)
+			case strings.HasPrefix(name, layout.OwnPrefix):
+			case !e.IsDir():
+				s.addIfUnmanaged(rel, e)
+			case isForeign(rel):
+				s.walk(top, rel, isForeign, s.addIfUnmanaged)
 			}
 		}
 	}
 	return nil
+}
+
+// inLiveGeneration searches for the files that others have written through the links of a swap.
+func (s *copySearch) inLiveGeneration(root fsys.Dir) {
+	dir, err := tree.OpenDir(root, s.now.Generation)
+	if err != nil { // a swap has replaced it just now
+		return
+	}
+	live := tree.Of(dir)
+	defer live.Close()
+	s.walk(live, ".", s.leadsOn, s.addIfUnmanaged)
+}
+
+// addIfUnmanaged adds a concerned file that the mirror has not written.
+func (s *copySearch) addIfUnmanaged(rel string, e fs.DirEntry) {
+	if e.Type().IsRegular() && s.concerns(rel) && !s.hasBase(rel) && s.isUnmanaged(rel) {
+		s.found.SetAside = append(s.found.SetAside, filepath.Join(s.o.Dir, rel))
+	}
 }
 
 func (s *copySearch) hasBase(rel string) bool {

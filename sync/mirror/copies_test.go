@@ -169,3 +169,71 @@ func TestG16_MirrorNamesFilesThatItsJournalLacks(t *testing.T) {
 		}
 	}
 }
+
+// plant writes a file of another program into the directory of the mirror.
+func (b *bench) plant(rel string) {
+	must(b.t, os.MkdirAll(filepath.Dir(b.path(rel)), 0o700))
+	must(b.t, os.WriteFile(b.path(rel), []byte("mark"), 0o600))
+}
+
+func TestG16_MirrorNamesUnmanagedFilesInSubdirectories(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []bool{false, true} {
+		b := newBench(t)
+		if swap {
+			b = swapBench(t)
+		}
+		b.src.write(put("/p/d/e/own", "1"))
+		b.mustOnce()
+		for _, rel := range []string{"old/key", "old/deeper/still/key", "d/key", "d/e/key", "d/e/f/key"} {
+			b.plant(rel)
+			found := copiesOf(t, b.mirror(), "/p/"+rel)
+			if len(found.SetAside) != 1 || !strings.HasSuffix(found.SetAside[0], "/"+rel) {
+				t.Fatalf("swap %t, %s: %+v", swap, rel, found)
+			}
+			must(t, os.Remove(found.SetAside[0]))
+		}
+	}
+}
+
+func TestSearchForCopiesSkipsForeignTrees(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.Exclude = []string{"excluded"}
+	b.src.write(put("/p/own", "1"))
+	b.mustOnce()
+	b.plant("excluded/key")
+	b.plant("closed/file")
+	must(t, os.Chmod(b.path("closed"), 0))
+	defer os.Chmod(b.path("closed"), 0o700)
+	must(t, os.Symlink(".", b.path("loop")))
+	found, err := b.mirror().Copies(func(path string) bool {
+		if strings.HasPrefix(path, "/p/excluded/") || strings.HasPrefix(path, "/p/loop/") {
+			t.Errorf("it looks at %s", path)
+		}
+		return false
+	})
+	if err != nil || len(found.SetAside) > 0 {
+		t.Errorf("got %+v, %v", found, err)
+	}
+}
+
+func TestSearchForCopiesEntersOnlyDirectoriesAboveAWantedPath(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/own", "1"))
+	b.mustOnce()
+	for _, rel := range []string{"old/key", "old/large/file", "large/file"} {
+		b.plant(rel)
+	}
+	wanted := func(path string) bool {
+		if strings.Contains(path, "/large/") {
+			t.Errorf("it looks at %s", path)
+		}
+		return path == "/p/old/key"
+	}
+	found, err := b.mirror().CopiesBelow(wanted, func(prefix string) bool { return record.Covers(prefix, "/p/old/key") })
+	if err != nil || !slices.Equal(found.SetAside, []string{b.path("old/key")}) {
+		t.Errorf("got %+v, %v", found, err)
+	}
+}

@@ -165,6 +165,9 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
 	m.ids.Store(&owner)
+	if text, renders := m.src.(copyKeeper); renders {
+		text.FollowTexts(m.texts)
+	}
 	if c := m.composer(); c != nil && m.o.canHoldBack() {
 		c.TrackValues()
 		if f, follows := c.(LastGoodFollower); follows {

@@ -69,32 +69,42 @@ func (m *Mirror) isSecondName(j *journal.Journal, rel string) (twin bool) {
 	return twin
 }
 
-// unmanagedAfter returns the files that are unmanaged after the steps of a preview, sorted. It leaves out directories that it cannot read.
+// walkSelected calls visit for each entry at or below a directory that is no directory itself, and no internal file of a mirror. It leaves
+// out the subdirectories that the patterns exclude, that enters refuses, or that it cannot read.
+func (m *Mirror) walkSelected(in *tree.Tree, dir string, enters func(dir string) bool, visit func(rel string, e fs.DirEntry)) {
+	entries, _ := in.Entries(dir)
+	for _, e := range entries {
+		rel := layout.Join(dir, e.Name())
+		switch {
+		case strings.HasPrefix(e.Name(), layout.OwnPrefix):
+		case !e.IsDir():
+			visit(rel, e)
+		case enters(rel) && !m.filter.SkipsDir(rel):
+			m.walkSelected(in, rel, enters, visit)
+		}
+	}
+}
+
+func everyDir(string) bool { return true }
+
+// unmanagedAfter returns the files that are unmanaged after the steps of a preview, sorted.
 func (m *Mirror) unmanagedAfter(s *session, steps []Step) (files []string) {
 	named := layout.Set{}
 	for _, step := range steps {
 		named[step.Path] = true
 	}
-	var search func(in *tree.Tree, dir string)
-	search = func(in *tree.Tree, dir string) {
-		entries, _ := in.Entries(dir)
-		for _, e := range entries {
-			rel := layout.Join(dir, e.Name())
-			_, desired := s.desired.At(rel)
-			switch {
-			case strings.HasPrefix(e.Name(), layout.OwnPrefix):
-			case e.IsDir() && !m.filter.SkipsDir(rel):
-				search(in, rel)
-			case e.IsDir(), desired, named[m.o.absolute(rel)], !m.filter.Takes(rel):
-			case dir == "." && !e.Type().IsRegular() && s.dir.isLink(rel), m.belongsToAnother(rel):
-			default:
-				files = append(files, filepath.Join(m.o.Dir, rel))
-			}
+	visit := func(rel string, e fs.DirEntry) {
+		_, desired := s.desired.At(rel)
+		switch {
+		case desired, named[m.o.absolute(rel)], !m.filter.Takes(rel):
+		case layout.Parent(rel) == "." && !e.Type().IsRegular() && s.dir.isLink(rel), m.belongsToAnother(rel):
+		default:
+			files = append(files, filepath.Join(m.o.Dir, rel))
 		}
 	}
-	search(s.dir.top, ".")
+	m.walkSelected(s.dir.top, ".", everyDir, visit)
 	if s.dir.hasLive() {
-		search(s.dir.files(), ".")
+		m.walkSelected(s.dir.files(), ".", everyDir, visit)
 	}
 	slices.Sort(files)
 	return slices.Compact(files)

@@ -29,6 +29,9 @@ func (s *Source) tidyCopies() {
 	for _, file := range s.copyFiles() {
 		_ = os.Remove(file + unfinished) // Copies reports one that stays
 	}
+	if s.editions.file != "" {
+		_ = os.Remove(s.editions.file + unfinished) // the next edit replaces one that stays
+	}
 	s.superseded.reread()
 }
 

@@ -25,6 +25,7 @@ type renderer struct {
 	store            *absentStore
 	from, dir, state string
 	check            []string
+	history          bool // the store has earlier versions
 	m                *mirror.Mirror
 	stop             func()
 }
@@ -39,7 +40,14 @@ func newRenderer(t *testing.T, from string) *renderer {
 func (r *renderer) restart() {
 	r.stop()
 	o := Options{From: r.from, Path: r.dir + "/out", Memory: r.state + "/out.used", Keep: &deafAgent{}}
-	m, err := mirror.New(NewSource(r.store, o), mirror.Options{Prefix: r.dir, Dir: r.dir, File: "out", StateDir: r.state, NoWatch: true, Check: r.check})
+	var store Store = r.store
+	if r.history {
+		store = struct {
+			*absentStore
+			archive
+		}{r.store, historyStore{r.store.fakeStore}}
+	}
+	m, err := mirror.New(NewSource(store, o), mirror.Options{Prefix: r.dir, Dir: r.dir, File: "out", StateDir: r.state, NoWatch: true, Check: r.check})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -180,5 +188,83 @@ func TestG16_TemplateThatCannotBeRenderedNamesItsFile(t *testing.T) {
 		r.store.write("/app/a", "next")
 		time.Sleep(time.Minute)
 		r.want("after the next version", old)
+	})
+}
+
+// edit replaces the template, and waits until the mirror and the Source have done all that follows.
+func (r *renderer) edit(text string) {
+	if err := os.WriteFile(r.from, []byte(text), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+	r.settle()
+	r.settle()
+}
+
+// wantEditions compares the templates that are kept on the disk, the newest first.
+func (r *renderer) wantEditions(when string, want ...string) {
+	r.t.Helper()
+	var got []string
+	for _, e := range openEditions(r.state + "/out.used").list {
+		got = append(got, string(e.Files[r.from].Text))
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("%s: the editions are %q, want %q", when, got, want)
+	}
+}
+
+func TestG16_EditionsGoOnceTheNewestIsLiveAndGood(t *testing.T) {
+	for name, check := range map[string][]string{"with a check": refusesBad, "without": nil} {
+		from := source(t, mark)
+		bubble.Test(t, func(t *testing.T) {
+			r := newRenderer(t, from)
+			r.check = check
+			r.restart()
+			r.edit("clean{{/* marked */}}")
+			r.wantEditions(name+", after a new text", "clean{{/* marked */}}")
+			r.edit("clean")
+			r.wantEditions(name+", after an edit that leaves the text as it is", "clean")
+		})
+	}
+}
+
+func TestG16_RefusedEditionGoesOnceItIsReplaced(t *testing.T) {
+	from := source(t, "good")
+	bubble.Test(t, func(t *testing.T) {
+		r := newRenderer(t, from)
+		r.check = refusesBad
+		r.restart()
+		r.edit("bad, marked")
+		r.wantEditions("behind a refused edit", "bad, marked", "good")
+		r.restart()
+		r.edit("bad again")
+		r.wantEditions("behind the next one", "bad again", "good")
+		r.edit("good")
+		r.wantEditions("after the return to the good one", "good")
+	})
+}
+
+func TestStoppedEditRendersWithItsLastGoodEdition(t *testing.T) {
+	from := source(t, "{{/* first */}}"+listsApp)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRenderer(t, from)
+		r.check, r.history = refusesBad, true
+		want := ""
+		addBackend := func(name string) {
+			t.Helper()
+			r.store.lease("/app/"+name, name, 0)
+			r.settle()
+			want += name + " "
+			if got, _ := os.ReadFile(r.dir + "/out"); string(got) != want {
+				t.Errorf("the file has %q, want %q", got, want)
+			}
+		}
+		r.restart()
+		addBackend("a")
+		r.edit(listsApp) // the text stays the same
+		r.edit("bad " + listsApp)
+		addBackend("b")
+		r.restart()
+		r.edit("bad again " + listsApp)
+		addBackend("c")
 	})
 }

@@ -9,12 +9,15 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
 )
 
 // While an edit of a template is refused or cannot be rendered, backends still come and go. They belong into the last good text, which was made of files that
 // the edit has replaced. So a Source keeps the last editions of those files. The edit itself waits like a value without a TTL.
+// A template file may contain a secret, so an edition goes as soon as no text needs it.
 
 const (
 	maxEditions    = 8
@@ -66,11 +69,13 @@ func (e edition) agreesWith(files map[string]templateFile) bool {
 
 // editions are those of one Source. It is safe for concurrent use.
 type editions struct {
-	file string // empty: they are forgotten with the Source
+	file  string                                           // empty: they are forgotten with the Source
+	texts atomic.Pointer[func() ([]mirror.GoodText, bool)] // see FollowTexts
 
-	mu     sync.Mutex
-	list   []edition // the one that was rendered last comes first
-	needed record.ID // find was asked for it last, so it stays however many edits follow
+	mu      sync.Mutex
+	list    []edition // the one that was rendered last comes first
+	needed  record.ID // find was asked for it last, so it stays however many edits follow
+	unsaved bool      // the last write of the file has failed
 }
 
 // openEditions forgets what it cannot read. A refused edit is then tried again with each new text.
@@ -84,6 +89,13 @@ func openEditions(memory string) *editions {
 		all.list = nil
 	}
 	return all
+}
+
+// isTidy reports whether keepOnly has nothing to do, whichever editions are needed.
+func (all *editions) isTidy(withNewest bool) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return !all.unsaved && (len(all.list) == 0 || (len(all.list) == 1 && withNewest))
 }
 
 // note returns the edition of the files that a rendering has read. After an error it is only kept in memory.
@@ -111,6 +123,28 @@ func (all *editions) note(files map[string]templateFile) (record.Version, error)
 	return now.version(), all.save()
 }
 
+// keepOnly forgets the editions that are not among some. The newest one stays unless withNewest is false. It repeats a write that has
+// failed, and returns only the first error of a series.
+func (all *editions) keepOnly(needed []record.Version, withNewest bool) error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	var list []edition
+	for i, e := range all.list {
+		if (i == 0 && withNewest) || slices.Contains(needed, e.version()) {
+			list = append(list, e)
+		}
+	}
+	repeats := all.unsaved
+	if len(list) == len(all.list) && !repeats {
+		return nil
+	}
+	all.list = list
+	if err := all.save(); err != nil && !repeats {
+		return err
+	}
+	return nil
+}
+
 func (all *editions) save() error {
 	if all.file == "" {
 		return nil
@@ -119,7 +153,9 @@ func (all *editions) save() error {
 	if err != nil {
 		return fmt.Errorf("encode editions: %w", err)
 	}
-	return writePrivate(all.file, text)
+	err = writePrivate(all.file, text)
+	all.unsaved = err != nil
+	return err
 }
 
 // newest returns the edition that was rendered last; the zero one if there is none.
@@ -160,6 +196,29 @@ func (s *Source) editionOf(r *rendering) record.Version {
 		s.o.Log.Warn("cannot keep a copy of the template: after a restart, a refused edit may be tried again", "template", s.o.From, "error", err)
 	}
 	return v
+}
+
+// FollowTexts is called by the mirror. The function returns the texts that its file has, is getting or may get back, and false while the
+// mirror does not know them. Any goroutine may call it.
+func (s *Source) FollowTexts(texts func() ([]mirror.GoodText, bool)) { s.editions.texts.Store(&texts) }
+
+// dropEditions forgets the editions that neither those texts nor the next one are made of.
+func (s *Source) dropEditions() {
+	ask, withNewest := s.editions.texts.Load(), !s.o.Stored // a template in the store needs none, but it may have been a file before
+	if ask == nil || s.editions.isTidy(withNewest) {
+		return
+	}
+	texts, known := (*ask)()
+	if !known {
+		return
+	}
+	needed := []record.Version{s.inPlace().edition} // only a mirror that can hold a change back records the edition of a text
+	for _, text := range texts {
+		needed = append(needed, text.Values().Edition())
+	}
+	if err := s.editions.keepOnly(needed, withNewest); err != nil {
+		s.o.Log.Warn("cannot remove earlier copies of the template", "template", s.o.From, "error", err)
+	}
 }
 
 // pinnedFile returns a template of the edition that a reader is to be rendered with; false if the present one counts.

@@ -184,6 +184,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				s.o.Log.Warn("cannot keep the values of the last good text: after a restart, backends may wait for a stopped change",
 					"template", s.o.From, "error", err)
 			}
+			s.dropEditions() // a text may have proved good without a pass of the mirror
 			if polls || r.Used.filesChanged() {
 				return cause, nil
 			}
