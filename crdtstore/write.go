@@ -2,8 +2,11 @@ package crdtstore
 
 import (
 	"context"
+	"fmt"
+	"path/filepath"
 
 	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -110,8 +113,14 @@ func (s *Store) ModesOf(paths []string) ([]uint16, error) {
 	return modes, nil
 }
 
-// RequestScrub makes the next start rewrite the store, so that its files hold nothing that was deleted.
+// RequestScrub makes the next start rewrite the store, so that its files hold nothing that was deleted. It fails with ErrPrecondition if
+// the directory of the rows is a symbolic link or a mount point.
 func (s *Store) RequestScrub() error {
+	if s.purging.rows != nil {
+		if err := schema.CheckRenamable(filepath.Join(s.dir, "store")); err != nil {
+			return fmt.Errorf("%w: %w", ErrPrecondition, err)
+		}
+	}
 	if err := s.loop.RunTask(context.Background(), (*apply.Turn).RequestScrub); err != nil {
 		return err
 	}

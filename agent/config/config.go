@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 
 	"syncagent/acl"
@@ -274,8 +275,11 @@ func (c *Config) TokenFile() string { return c.beside("network.token") }
 
 // HasStore reports whether an agent has run with this data directory, as far as the caller can see.
 func (c *Config) HasStore() bool {
-	_, err := os.Stat(filepath.Join(c.DataDir, "store"))
-	return err == nil
+	// A rewrite and a rebuild replace the store by two renames. After a crash between them, only the next start gives it its name back.
+	return slices.ContainsFunc([]string{"store", "store.scrub-old", "store.rebuilt"}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(c.DataDir, name))
+		return err == nil
+	})
 }
 
 // PeersFile is where the agent keeps the addresses of others.

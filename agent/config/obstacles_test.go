@@ -57,3 +57,16 @@ func TestObstaclesOfTheHost(t *testing.T) {
 		})
 	}
 }
+
+func TestStoreCountsBetweenTwoRenames(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{"store": true, "store.scrub-old": true, "store.rebuilt": true, "store.scrub-new": false, "store.damaged-1": false} {
+		c := Config{DataDir: t.TempDir()}
+		if err := os.Mkdir(filepath.Join(c.DataDir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.HasStore(); got != want {
+			t.Errorf("with only %s: %t", name, got)
+		}
+	}
+}

@@ -32,7 +32,7 @@ func (r *Rewritable) Prepare() error {
 	if err := r.Tidy(); err != nil {
 		return err
 	}
-	if err := checkRenamable(r.dir); err != nil {
+	if err := CheckRenamable(r.dir); err != nil {
 		return err
 	}
 	if !r.db.Load().HasRoomForCopy() {
@@ -41,8 +41,8 @@ func (r *Rewritable) Prepare() error {
 	return nil
 }
 
-// checkRenamable fails if another directory cannot take the place of dir.
-func checkRenamable(dir string) error {
+// CheckRenamable fails if another directory cannot take the place of dir.
+func CheckRenamable(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
 		return err
@@ -55,7 +55,8 @@ func checkRenamable(dir string) error {
 		return err
 	}
 	if info.Mode()&fs.ModeSymlink != 0 || mountpoint.Of(resolved) == resolved {
-		return fmt.Errorf("%s is a symbolic link or a mount point, and cannot be replaced; make it a plain directory", dir)
+		return fmt.Errorf("%s is a symbolic link or a mount point, and cannot be replaced; stop the agent, make it a plain directory, "+
+			"and link or mount the whole data_dir instead", dir)
 	}
 	return nil
 }

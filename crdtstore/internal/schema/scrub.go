@@ -35,6 +35,10 @@ func Open(dir string, log *slog.Logger) (*disk.DB, error) {
 	}
 	v := db.View()
 	_, asked, err := v.Get(ScrubKey)
+	if why := CheckRenamable(dir); why != nil {
+		log.Warn("the store cannot be rewritten, so deleted values stay in its files, and this host confirms no erasure", "error", why)
+		asked = false
+	}
 	if asked && !disk.CopyFits(dir) {
 		log.Warn("the disk has no space for a copy of the store: a later start rewrites it", "dir", dir)
 		asked = false

@@ -115,7 +115,11 @@ func resetClock(ctx context.Context, env *cli.Env) error {
 }
 
 func scrub(ctx context.Context, env *cli.Env) error {
-	if _, err := cli.Ask(ctx, env, env.Agent().Agent.Scrub, &apiv1.ScrubRequest{}); err != nil {
+	_, err := cli.Ask(ctx, env, env.Agent().Agent.Scrub, &apiv1.ScrubRequest{})
+	if api.CodeOf(err) == api.CodePrecondition { // the usual hint is about values, and the message says what to do
+		return api.ErrorOf(err).WithHint("")
+	}
+	if err != nil {
 		return err
 	}
 	env.Show(map[string]any{"scrub": "next start"}, func() { fmt.Fprintln(env.Stdout, "the store will be rewritten at the next start: restart the agent") })
