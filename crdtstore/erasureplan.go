@@ -22,6 +22,11 @@ const rolloutFiles = "files/"
 // recursive it includes all paths below these, and reads all slots. It fails with an *UnknownError unless this agent shows the newest
 // version of each path, with a *record.PathError, ErrTooLarge or ErrNoPolicy, or when ctx ends.
 func (n *Snapshot) PlanErasure(ctx context.Context, path string, recursive bool) ([]erasure.PathPlan, error) {
+	return n.planErasure(ctx, path, recursive, erasure.MaxPaths)
+}
+
+// planErasure fails if more than limit paths have something to erase that no accepted order covers.
+func (n *Snapshot) planErasure(ctx context.Context, path string, recursive bool, limit int) ([]erasure.PathPlan, error) {
 	path, err := record.CleanPrefix(path)
 	switch {
 	case err != nil:
@@ -39,6 +44,7 @@ func (n *Snapshot) PlanErasure(ctx context.Context, path string, recursive bool)
 	if err != nil {
 		return nil, err
 	}
+	p.limit = limit
 	if recursive {
 		err = n.eachPath(ctx, p.addIfBelow)
 	} else {
@@ -51,6 +57,11 @@ func (n *Snapshot) PlanErasure(ctx context.Context, path string, recursive bool)
 		return nil, err
 	}
 	p.addRolloutTargets()
+	if !recursive { // else they are mostly part of the plan
+		if err := p.addConflictCopies(path); err != nil {
+			return nil, err
+		}
+	}
 	return slices.SortedFunc(maps.Values(p.plans), func(a, b erasure.PathPlan) int {
 		return cmp.Or(strings.Compare(a.Path, b.Path), bytes.Compare(a.Key[:], b.Key[:]))
 	}), nil
@@ -69,6 +80,10 @@ type erasurePlanner struct {
 	roots  []planRoot   // the last one is the path that was asked for
 	sys    record.Tag   // of /.sys, which "/" does not cover
 	plans  map[record.Tag]erasure.PathPlan
+
+	// fresh is how many plans have an item that no accepted order implies, and limit how many may. Erased paths stay known for ever, so
+	// they must not use up the limit.
+	fresh, limit int
 }
 
 // planRoot is the path that was asked for, or its copy in a rollout.
@@ -160,9 +175,6 @@ func (p *erasurePlanner) addNamed(path string, slots []*view.Slot) error {
 
 // add completes the plan for a path with these slots, which are in descending order.
 func (p *erasurePlanner) add(plan erasure.PathPlan, slots []*view.Slot) error {
-	if len(p.plans) >= erasure.MaxPaths {
-		return fmt.Errorf("%w: more than %d paths to erase; name a longer prefix", ErrTooLarge, erasure.MaxPaths)
-	}
 	latest := view.Latest(slots, p.rules)
 	if err := p.checkKnown(plan.Path, latest); err != nil {
 		return err
@@ -183,7 +195,13 @@ func (p *erasurePlanner) add(plan erasure.PathPlan, slots []*view.Slot) error {
 	if err := p.addFloor(&plan, latest, slots); err != nil {
 		return err
 	}
-	p.finish(plan, slots)
+	plan = p.finish(plan, slots)
+	if slices.ContainsFunc(plan.Items, func(i erasure.Item) bool { return !p.n.erasures.Implies(i) }) {
+		p.fresh++
+	}
+	if p.fresh > p.limit {
+		return fmt.Errorf("%w: more than %d paths to erase; name a longer prefix, or single paths", ErrTooLarge, p.limit)
+	}
 	return nil
 }
 
@@ -224,8 +242,8 @@ func (p *erasurePlanner) addFloor(plan *erasure.PathPlan, latest *view.Slot, slo
 	return err
 }
 
-// finish finds out what is new about a plan, and adds it. A path without an item gets one that only asks for a rewrite.
-func (p *erasurePlanner) finish(plan erasure.PathPlan, slots []*view.Slot) {
+// finish finds out what is new about a plan, and adds and returns it. A path without an item gets one that only asks for a rewrite.
+func (p *erasurePlanner) finish(plan erasure.PathPlan, slots []*view.Slot) erasure.PathPlan {
 	if len(plan.Items) == 0 {
 		plan.Items = []erasure.Item{{Path: plan.Key, Kind: erasure.None}}
 	}
@@ -241,6 +259,7 @@ func (p *erasurePlanner) finish(plan erasure.PathPlan, slots []*view.Slot) {
 		}
 	}
 	p.plans[plan.Key] = plan
+	return plan
 }
 
 // addIfEmpty adds the path that was asked for, if no version of it is known. Its bytes may still lie in the files of the database.

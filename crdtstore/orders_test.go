@@ -335,3 +335,53 @@ func TestG16_PlanTrustsNoTags(t *testing.T) {
 		t.Errorf("a version that has not arrived: %v", err)
 	}
 }
+
+func TestErasedPathsDoNotCountTowardsTheLimitOfAPlan(t *testing.T) {
+	t.Parallel()
+	n, a, _, _ := three(t, 1)
+	const limit = 2
+	plan := func() (plans []erasure.PathPlan, err error) {
+		a.look(func(snap *Snapshot) { plans, err = snap.planErasure(t.Context(), "/d", true, limit) })
+		return plans, err
+	}
+	for i := range 3 * limit {
+		path := fmt.Sprint("/d/", i)
+		a.put(path, "v")
+		a.remove(path)
+		if plans, err := plan(); err != nil || len(plans) != i+1 { // hosts are still asked about all
+			t.Fatalf("with %d paths: %s, %v", i+1, describePlans(plans), err)
+		}
+		if i%limit == limit-1 {
+			n.erase(a, "/d", true)
+		}
+	}
+	for i := range limit + 1 {
+		a.put(fmt.Sprint("/d/", i), "again")
+	}
+	if _, err := plan(); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("with too many new versions: %v", err)
+	}
+}
+
+func TestPlanNamesConflictCopies(t *testing.T) {
+	t.Parallel()
+	n, a, _, _ := three(t, 1)
+	const mark = ".conflict-web-1-20300101T000000.000"
+	copies := map[string]string{"/d/app.conf": "/d/app" + mark + ".conf", "/d/app": "/d/app" + mark, "/d/.env": "/d/.env" + mark}
+	for _, other := range []string{"/d/app.conflict-notes.conf", "/d/app" + mark + ".d/app" + mark + ".conf", "/d/gone" + mark} {
+		a.put(other, "v")
+	}
+	a.remove("/d/gone" + mark)
+	n.erase(a, "/d/gone"+mark, false)
+	for _, copied := range copies {
+		a.put(copied, "v")
+	}
+	a.remove(copies["/d/app"])
+	copies["/d/gone"] = ""
+	for path, want := range copies {
+		plans, err := a.planErasure(path, false)
+		if err != nil || strings.Join(plans[0].ConflictCopies, " ") != want {
+			t.Errorf("%s: %+v, %v", path, plans, err)
+		}
+	}
+}

@@ -5,7 +5,7 @@ import "syncagent/crdtstore/record"
 // MaxAsked is how many items one question to a host may have.
 const MaxAsked = 10_000
 
-// MaxPaths is how many paths one plan may have.
+// MaxPaths is how many paths of one plan may have something that no accepted order covers.
 const MaxPaths = 100_000
 
 // PathPlan is what an erasure does at one path.
@@ -18,6 +18,8 @@ type PathPlan struct {
 
 	Versions []Authored // that the new items end and no earlier order has ended, newest first
 	Newer    int        // how many allowed versions are above the floor; they stay
+
+	ConflictCopies []string // some values that are named like conflict copies of the path; they stay
 
 	Stays       bool // the floor is a live value
 	ForgetsMode bool // the path is deleted, and only erased versions have its mode

@@ -114,6 +114,7 @@ func (t *Turn) acceptOrders() {
 			continue
 		}
 		t.rows.Set(schema.AcceptedKey(o.ID), schema.EncodeAccepted(o))
+		l.Log.Info("order to erase accepted", "signer", o.Author.String(), "signed", o.At.Time().UTC(), "items", len(o.Items))
 		if items := t.newItems(o.Items); len(items) > 0 {
 			t.accepted = append(t.accepted, items...)
 			t.requestRewrite() // even without a slot: the files may have versions that have left the history
