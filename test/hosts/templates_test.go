@@ -1,16 +1,23 @@
 package hosts
 
+// templateInAgent lets the agent render app.tmpl, as the page's text says.
+const templateInAgent = `install -D -m 644 app.tmpl /etc/syncagent/templates/app.conf
+cat >>/etc/syncagent/syncagent.yaml <<'END'
+templates:
+  - source: /etc/syncagent/templates/app.conf
+    destination: /srv/conf/app.conf
+    check: grep -q port $SYNCAGENT_STAGED/app.conf
+    file_mode: "0640"
+END
+syncagent reload`
+
 func readTemplates(r *reader) {
 	r.read("docs/templates.md",
 		example{begins: "syncagent acl show", on: "admin"},
 		r.entry("  templates:\n    - name: status"),
 		r.addEntries("web2: curl -sS web3:8081 | grep Forbidden"),
 		example{begins: "syncagent put /monitoring", on: "admin", then: "web2: curl -sS web3:8081 | grep 'Active connections'"},
-		example{
-			begins: "templates:", on: "web2", then: "web2: grep 'port.*5432' /srv/conf/app.json",
-			before: "web2: " + writable + "; mkdir -p /etc/syncagent/templates; syncagent put /app/port 5432; echo '{\"port\": {{ key \"app/port\" }}}' >/etc/syncagent/templates/app.json",
-		},
-		example{begins: "syncagent render", on: "web2", before: "web2: echo 'port={{ key \"app/port\" }}' >app.tmpl", then: "web2: grep port=5432 /etc/app.conf"},
+		example{begins: "syncagent render", on: "web2", before: "web2: syncagent put /app/port 5432; echo 'port={{ key \"app/port\" }}' >app.tmpl", then: "web2: grep port=5432 /etc/app.conf"},
 		example{begins: "syncagent acl show", on: "admin"},
 		r.entry("  templates:\n    - {name: workers"),
 	)
@@ -19,6 +26,9 @@ func readTemplates(r *reader) {
 web2: syncagent rm "$(syncagent ls /hosts)"
 web2: echo '{{ file "/etc/hostname" }}' >name.tmpl; syncagent render name.tmpl | grep -x web2`, r.run)
 	r.host("web2").soon("grep 'workers = 4' /etc/workers.conf")
+
+	r.run("web2", writable+"\n"+templateInAgent)
+	r.host("web2").soon("grep port=5432 /srv/conf/app.conf")
 }
 
 func templatesDeliver(r *reader, hosts string) {
