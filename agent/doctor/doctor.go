@@ -104,7 +104,7 @@ func (d *diagnosis) files() {
 		d.ok("identity", "%s", c.IdentityFile())
 	}
 	if _, err := os.Lstat(c.AdminKeyFile()); err == nil {
-		d.warn("admin-key", "keep it offline, and give it to acl commands and token with --admin-key FILE",
+		d.warn("admin-key", "move it to an admin's machine, and name it there with SYNCAGENT_ADMIN_KEY or --admin-key FILE",
 			"%s is still on this host: anyone who takes over the host controls the network", c.AdminKeyFile())
 	}
 	d.permissions()

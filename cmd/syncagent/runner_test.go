@@ -44,7 +44,7 @@ type answer struct {
 
 // variables are the environment variables that the program reads.
 var variables = sync.OnceValue(func() []string {
-	names := []string{"HOME", "SOURCE_DATE_EPOCH", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR", "XDG_STATE_HOME"}
+	names := []string{"HOME", "SOURCE_DATE_EPOCH", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR", "XDG_STATE_HOME", cli.AdminKeyVariable}
 	for _, key := range config.SettingKeys() {
 		names = append(names, config.EnvName(key))
 	}

@@ -45,6 +45,8 @@ func (env *Env) readArguments(cmd *cobra.Command, words []string) error {
 // readEnvironment sets the flags that the command line did not. What that says goes first, also over variables that exclude it.
 func (env *Env) readEnvironment(cmd *cobra.Command) error {
 	server, socket := env.Server, env.Socket // of the command line
+	adminKey := cmd.Flags().Lookup("admin-key")
+	env.defaultAdminKey = adminKey != nil && !adminKey.Changed && variableFor(cmd, adminKey) == AdminKeyVariable
 	if err := SetFromEnvironment(cmd); err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func checkNoKeys(cmd *cobra.Command, words []string) error {
 			continue
 		}
 		if err := secret.CheckFileName(f.Value.String()); err != nil {
-			return Usagef("--%s (or %s): %w", f.Name, VariableOf(cmd, f), err).WithHint(hint)
+			return Usagef("--%s (or %s): %w", f.Name, variableFor(cmd, f), err).WithHint(hint)
 		}
 	}
 	return nil

@@ -30,6 +30,7 @@ type Env struct {
 	client          *client.Client // set by the first call of Agent
 	dialed          bool           // Dial was called
 	given, givenOwn []string       // the flags on the command line: all, and those that are not global
+	defaultAdminKey bool           // --admin-key comes from AdminKeyVariable
 }
 
 // NewEnv returns an environment with these streams and no flags set. Reads of stdin end when ctx does.

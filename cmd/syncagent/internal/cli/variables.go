@@ -26,6 +26,22 @@ func VariableOf(cmd *cobra.Command, f *pflag.Flag) string {
 	return strings.ToUpper(strings.ReplaceAll(strings.Join(words, "_"), "-", "_"))
 }
 
+// AdminKeyVariable names the file of --admin-key for every command that has this flag.
+const AdminKeyVariable = "SYNCAGENT_ADMIN_KEY"
+
+// variableFor returns the variable that is read for a flag: its own, unless only AdminKeyVariable is set.
+func variableFor(cmd *cobra.Command, f *pflag.Flag) string {
+	own := VariableOf(cmd, f)
+	if f.Name == "admin-key" && os.Getenv(own) == "" && os.Getenv(AdminKeyVariable) != "" {
+		return AdminKeyVariable
+	}
+	return own
+}
+
+// HasDefaultAdminKey reports whether --admin-key comes from AdminKeyVariable. That is set for a whole session, so it does not show that
+// this command was meant to sign anything.
+func (env *Env) HasDefaultAdminKey() bool { return env.defaultAdminKey }
+
 // SetFromEnvironment sets the flags that the command line did not. An empty variable counts as not set.
 func SetFromEnvironment(cmd *cobra.Command) error {
 	var errs []error
@@ -33,22 +49,23 @@ func SetFromEnvironment(cmd *cobra.Command) error {
 		if f.Changed || f.Name == "help" || f.Name == "version" { // those two are for the command line alone
 			return
 		}
-		name := VariableOf(cmd, f)
+		name := variableFor(cmd, f)
 		value := os.Getenv(name)
 		if value == "" {
 			return
 		}
-		if err := setFromText(cmd, f, value); err != nil {
+		if err := setFromText(cmd, f, name, value); err != nil {
 			errs = append(errs, Usagef("environment %s: %v", name, err))
 		}
 	})
 	return errors.Join(errs...)
 }
 
-// setFromText sets a flag from a variable. One variable has the whole list of a flag that may be repeated.
-func setFromText(cmd *cobra.Command, f *pflag.Flag, text string) error {
+// setFromText sets a flag from a variable. A flag that may be repeated gets its whole list from its own variable, and one file from
+// AdminKeyVariable.
+func setFromText(cmd *cobra.Command, f *pflag.Flag, variable, text string) error {
 	list, ok := f.Value.(pflag.SliceValue)
-	if !ok {
+	if !ok || variable == AdminKeyVariable {
 		return wanted(cmd.Flags().Set(f.Name, text))
 	}
 	words := usertext.List(text)
@@ -107,7 +124,7 @@ func (env *Env) unknownVariables() (unknown, known []string) {
 
 // knownVariables lists the variables that set something in the configuration or a flag of some command.
 func (env *Env) knownVariables() (names []string) {
-	names = settingVariables(true)
+	names = append(settingVariables(true), AdminKeyVariable)
 	for _, cmd := range AllCommands(env.Program.Root()) {
 		add := func(f *pflag.Flag) { names = append(names, VariableOf(cmd, f)) }
 		cmd.PersistentFlags().VisitAll(add)

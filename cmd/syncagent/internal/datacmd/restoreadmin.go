@@ -91,7 +91,8 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 		return nil, nil
 	}
 	admin, err := network.Admin(o.adminKey)
-	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
+	keyExpected := o.adminKey != "" && !env.HasDefaultAdminKey()
+	if !keyExpected && api.CodeOf(err) == api.CodeNoKeyFile {
 		denied := api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
 			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
 		if !inBackup.Known(self) && len(now.File.Invitations()) > 0 {

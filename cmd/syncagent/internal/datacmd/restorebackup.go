@@ -169,8 +169,13 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 		incomplete = api.Errorf("partly", "the backup is intact, but lacks values").WithHint("make a new one; --partial accepts this one")
 	}
 	if o.adminKey != "" {
-		h.Token, err = freshToken(env, b, o)
-		if err != nil {
+		token, err := freshToken(env, b, o)
+		switch {
+		case err == nil:
+			h.Token = token
+		case env.HasDefaultAdminKey() && !o.newAdmin: // a backup is verified without a key
+			env.Warn("the token is that of the backup, because the key in %s cannot sign a new one: %v", cli.AdminKeyVariable, err)
+		default:
 			return err
 		}
 	}

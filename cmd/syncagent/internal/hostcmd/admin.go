@@ -97,13 +97,15 @@ func (n *Network) readKey(file string) (*Admin, error) {
 	return &Admin{Network: n, Key: key, file: file}, NoAdminKey(file, err)
 }
 
+const hintNameKey = "name its file with --admin-key or " + cli.AdminKeyVariable
+
 // KeyFile returns the file of --admin-key, or else the one beside the configuration.
 func (n *Network) KeyFile(file string) (string, error) {
 	switch {
 	case file != "":
 		return file, nil
 	case n.Config == nil:
-		return "", api.Errorf(api.CodeNoKeyFile, "no admin key").WithHint("name its file with --admin-key")
+		return "", api.Errorf(api.CodeNoKeyFile, "no admin key").WithHint(hintNameKey)
 	}
 	return n.Config.AdminKeyFile(), nil
 }
@@ -111,8 +113,7 @@ func (n *Network) KeyFile(file string) (string, error) {
 // NoAdminKey words the error of reading an admin key whose file is missing. Other errors stay as they are.
 func NoAdminKey(file string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return api.Errorf(api.CodeNoKeyFile, "no admin key %s", file).
-			WithHint("run this on the host that has the key, or choose a file with --admin-key")
+		return api.Errorf(api.CodeNoKeyFile, "no admin key %s", file).WithHint(hintNameKey)
 	}
 	return err
 }
