@@ -90,7 +90,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
 	}
 	if len(q.GetWhy()) > 0 {
-		return messageOf(wave.Answer{Kind: wave.Waits, Fault: s.whyWaiting(q.GetWhy(), mayRead)}), nil
+		return explain(s.states(), q.GetWhy(), mayRead), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
 		runs := answerFill(s.alike(q.GetWaves(), nil), q, mayRead)

@@ -8,39 +8,107 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
 )
 
-// WhyWaiting asks a host, which may be this one, why its files wait for other hosts with some paths. It returns nothing if they do
-// not, or if the host does not say before ctx ends.
-func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string {
+// WhyWaiting asks a host, which may be this one, why its files wait for other hosts with some paths, and what its mirrors do with them.
+// It returns nothing if the host does not say before ctx ends. An earlier release gives only the reason.
+func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity) {
 	q := &apiv1.WaveQuestion{}
 	for _, p := range of[:min(len(of), wavesPaths)] {
 		q.Why = append(q.Why, p.Path)
 	}
 	if host == s.o.Store.Self() {
-		return s.whyWaiting(q.GetWhy(), func(string) bool { return true })
+		a := explain(s.states(), q.GetWhy(), func(string) bool { return true })
+		return a.GetFault(), a.GetActivity()
 	}
 	report, _ := s.waves.send(ctx, host, q) // its progress has the error
-	return oneLine(report.GetWave().GetFault())
+	activity := report.GetWave().GetActivity()
+	if activity != nil {
+		activity.Output = oneLine(activity.GetOutput())
+	}
+	return oneLine(report.GetWave().GetFault()), activity
 }
 
-// whyWaiting returns the reason of the first mirror that keeps one of the paths at its gate. It names other paths only to an asker
-// that may read all of that mirror.
-func (s *Set) whyWaiting(paths []string, mayRead func(path string) bool) string {
-	for _, w := range s.states() {
-		if w.gate == nil || !w.runs() {
-			continue
-		}
-		for _, g := range []*gateState{w.gate, w.gate.aside} {
-			if !slices.ContainsFunc(paths, func(p string) bool { return !g.queued[p].IsZero() && mayRead(p) }) {
-				continue
-			}
-			why := g.last.Why
-			if !mayRead(w.scope()) {
-				why = cmp.Or(g.last.brief, why) // without one it names no file
-			}
-			return "it waits for its turn: " + why
+// explain answers WhyWaiting. The reason and the output are those of the first mirror that has one.
+func explain(mirrors []state, paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !mayRead(path) })
+	activity := &apiv1.MirrorActivity{}
+	answer := &apiv1.WaveAnswer{Kind: apiv1.WaveAnswer_KIND_WAITS, Activity: activity}
+	quotes := func(m *state) { // the texts may now name any value of m
+		if activity.GetScope() == "" && mayRead(m.scope()) {
+			activity.Scope = m.scope()
+		} else if activity.GetScope() != m.scope() {
+			activity.Scope = "/"
 		}
 	}
+	for i := range mirrors {
+		m := &mirrors[i]
+		reason := m.reason(paths, mayRead)
+		if reason != "" && answer.GetFault() == "" {
+			answer.Fault = oneLine(reason)
+			quotes(m)
+		}
+		own := pathsBelow(paths, m.status.GetPrefix())
+		if len(own) == 0 || m.status.GetMode() == string(mirror.ModePush) {
+			continue
+		}
+		if slices.ContainsFunc(m.commands, func(prefix string) bool { return len(pathsBelow(own, prefix)) > 0 }) {
+			activity.Reloads = true
+		}
+		if reason == "" {
+			activity.Doing = cmp.Or(activity.GetDoing(), m.doing())
+		}
+		switch {
+		case m.gate == nil || (m.last.Result != progress.ResultRefused && !m.failsInPlace()):
+		case !m.gate.ShareOutput || !mayRead(m.scope()):
+			activity.OutputWithheld = true
+		case activity.GetOutput() == "":
+			activity.Output = m.output()
+			quotes(m)
+		}
+	}
+	return answer
+}
+
+// pathsBelow returns the paths that are at or below a prefix.
+func pathsBelow(paths []string, prefix string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !record.Covers(prefix, path) })
+}
+
+// reason says why the mirror keeps one of the paths at its gate; empty: it does not. It names other paths only to an asker that may read
+// all of the mirror.
+func (s *state) reason(paths []string, mayRead func(path string) bool) string {
+	if s.gate == nil || !s.runs() {
+		return ""
+	}
+	for _, g := range []*gateState{s.gate, s.gate.aside} {
+		if !slices.ContainsFunc(paths, func(p string) bool { return !g.queued[p].IsZero() }) {
+			continue
+		}
+		why := g.last.Why
+		if !mayRead(s.scope()) {
+			why = cmp.Or(g.last.brief, why) // without one it names no file
+		}
+		return progress.WaitsForTurn + ": " + why
+	}
 	return ""
+}
+
+// doing returns what the mirror is busy with.
+func (s *state) doing() apiv1.MirrorActivity_Doing {
+	isOpen := func(v progress.Verdict) bool { return v.Result == progress.ResultOpen }
+	switch {
+	case !s.runs():
+	case slices.Contains(s.status.GetNotes(), progress.ProbeRuns):
+		return apiv1.MirrorActivity_DOING_PROBING
+	case slices.ContainsFunc(s.unsettled, isOpen), slices.ContainsFunc(s.triggers, (*apiv1.Trigger).GetPending):
+		return apiv1.MirrorActivity_DOING_RELOADING
+	case s.status.GetWaits() != "", s.word() != mirror.StateSyncing:
+	case s.gate != nil && s.gate.Tests&testsCheck != 0:
+		return apiv1.MirrorActivity_DOING_CHECKING
+	default:
+		return apiv1.MirrorActivity_DOING_WRITING
+	}
+	return apiv1.MirrorActivity_DOING_UNSPECIFIED
 }

@@ -42,6 +42,12 @@ type Progress struct {
 // HeldBack stands in a Fault before the name of the host that has stopped a change. It is part of the protocol between agents.
 const HeldBack = "held back: "
 
+// WaitsForTurn begins the reason of a host that waits for its wave. It is part of the protocol between agents.
+const WaitsForTurn = "it waits for its turn"
+
+// ProbeRuns is a note in the status of a mirror. It is part of the reports of services.
+const ProbeRuns = "the probe runs"
+
 // Done reports whether all versions have reached the stage. A path that no mirror holds only needs to be stored.
 func (p Progress) Done(want Stage) bool {
 	return !slices.ContainsFunc(p.Of, func(r Reached) bool {

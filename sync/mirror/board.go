@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -39,7 +40,7 @@ func (b *board) get() Status {
 		s.Notes = append(s.Notes, s.ProbeFails)
 	}
 	if b.probing.Load() {
-		s.Notes = append(s.Notes, "the probe runs")
+		s.Notes = append(s.Notes, progress.ProbeRuns)
 	}
 	return s
 }

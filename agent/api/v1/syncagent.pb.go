@@ -544,6 +544,63 @@ func (Rule_By) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{0, 0}
 }
 
+type MirrorActivity_Doing int32
+
+const (
+	MirrorActivity_DOING_UNSPECIFIED MirrorActivity_Doing = 0
+	MirrorActivity_DOING_WRITING     MirrorActivity_Doing = 1
+	// It writes the files and checks them.
+	MirrorActivity_DOING_CHECKING MirrorActivity_Doing = 2
+	// A command runs, or is about to.
+	MirrorActivity_DOING_RELOADING MirrorActivity_Doing = 3
+	MirrorActivity_DOING_PROBING   MirrorActivity_Doing = 4
+)
+
+// Enum value maps for MirrorActivity_Doing.
+var (
+	MirrorActivity_Doing_name = map[int32]string{
+		0: "DOING_UNSPECIFIED",
+		1: "DOING_WRITING",
+		2: "DOING_CHECKING",
+		3: "DOING_RELOADING",
+		4: "DOING_PROBING",
+	}
+	MirrorActivity_Doing_value = map[string]int32{
+		"DOING_UNSPECIFIED": 0,
+		"DOING_WRITING":     1,
+		"DOING_CHECKING":    2,
+		"DOING_RELOADING":   3,
+		"DOING_PROBING":     4,
+	}
+)
+
+func (x MirrorActivity_Doing) Enum() *MirrorActivity_Doing {
+	p := new(MirrorActivity_Doing)
+	*p = x
+	return p
+}
+
+func (x MirrorActivity_Doing) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorActivity_Doing) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[9].Descriptor()
+}
+
+func (MirrorActivity_Doing) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[9]
+}
+
+func (x MirrorActivity_Doing) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorActivity_Doing.Descriptor instead.
+func (MirrorActivity_Doing) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17, 0}
+}
+
 type Verdict_Result int32
 
 const (
@@ -586,11 +643,11 @@ func (x Verdict_Result) String() string {
 }
 
 func (Verdict_Result) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[9].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
 }
 
 func (Verdict_Result) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[9]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
 }
 
 func (x Verdict_Result) Number() protoreflect.EnumNumber {
@@ -599,7 +656,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46, 0}
 }
 
 type MirrorHold_Kind int32
@@ -665,11 +722,11 @@ func (x MirrorHold_Kind) String() string {
 }
 
 func (MirrorHold_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[11].Descriptor()
 }
 
 func (MirrorHold_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[11]
 }
 
 func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
@@ -678,7 +735,7 @@ func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorHold_Kind.Descriptor instead.
 func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -724,11 +781,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[11].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[12].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[11]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[12]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -737,7 +794,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2122,8 +2179,10 @@ type HostProgress struct {
 	Stored    int64 `protobuf:"varint,8,opt,name=stored,proto3" json:"stored,omitempty"`
 	Mirrored  int64 `protobuf:"varint,9,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
 	Triggered int64 `protobuf:"varint,10,opt,name=triggered,proto3" json:"triggered,omitempty"`
-	// Only from Rollout: why a change waits there for other hosts, although nothing has failed; may be empty.
-	Waiting       string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// Why a change waits there for other hosts, although nothing has failed; may be empty.
+	Waiting string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// Only from Wait, above STAGE_STORED. Absent: the host was not asked, has not answered in time, or runs an earlier release.
+	Activity      *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2235,6 +2294,94 @@ func (x *HostProgress) GetWaiting() string {
 	return ""
 }
 
+func (x *HostProgress) GetActivity() *MirrorActivity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+// MirrorActivity tells what the mirrors of a host do with some paths. It is for people, and decides nothing.
+type MirrorActivity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Doing MirrorActivity_Doing   `protobuf:"varint,1,opt,name=doing,proto3,enum=syncagent.v1.MirrorActivity_Doing" json:"doing,omitempty"`
+	// A change of one of the paths runs on_change or a trigger.
+	Reloads bool `protobuf:"varint,2,opt,name=reloads,proto3" json:"reloads,omitempty"`
+	// The end of what a command printed that failed. It needs share_output, and the right to read scope.
+	Output string `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
+	// A mirror with waves has refused a change, and what its command printed is left out.
+	OutputWithheld bool `protobuf:"varint,4,opt,name=output_withheld,json=outputWithheld,proto3" json:"output_withheld,omitempty"`
+	// Only between agents: the prefix of all values that output and the reason for waiting may name.
+	Scope         string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorActivity) Reset() {
+	*x = MirrorActivity{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorActivity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorActivity) ProtoMessage() {}
+
+func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorActivity.ProtoReflect.Descriptor instead.
+func (*MirrorActivity) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *MirrorActivity) GetDoing() MirrorActivity_Doing {
+	if x != nil {
+		return x.Doing
+	}
+	return MirrorActivity_DOING_UNSPECIFIED
+}
+
+func (x *MirrorActivity) GetReloads() bool {
+	if x != nil {
+		return x.Reloads
+	}
+	return false
+}
+
+func (x *MirrorActivity) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
+}
+
+func (x *MirrorActivity) GetOutputWithheld() bool {
+	if x != nil {
+		return x.OutputWithheld
+	}
+	return false
+}
+
+func (x *MirrorActivity) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
 type RolloutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A path, or a prefix as in ListRequest; at most 10,000 entries.
@@ -2250,7 +2397,7 @@ type RolloutRequest struct {
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2409,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2422,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RolloutRequest) GetPath() string {
@@ -2314,7 +2461,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2473,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2486,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RolloutResponse) GetPaths() int64 {
@@ -2383,7 +2530,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2542,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2555,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RestoreRequest) GetPath() string {
@@ -2446,7 +2593,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2605,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2618,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClockRequest) GetPaths() []string {
@@ -2513,7 +2660,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2672,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2685,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClockResponse) GetHlc() string {
@@ -2584,7 +2731,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2743,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2756,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RelayRequest) GetWrite() []byte {
@@ -2649,7 +2796,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2808,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2821,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Condition) GetIfVersion() string {
@@ -2716,7 +2863,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2728,7 +2875,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2741,7 +2888,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRequest) GetPath() string {
@@ -2767,7 +2914,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2926,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2939,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -2841,7 +2988,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +3000,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +3013,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -2988,7 +3135,7 @@ type Gaps struct {
 
 func (x *Gaps) Reset() {
 	*x = Gaps{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3147,7 @@ func (x *Gaps) String() string {
 func (*Gaps) ProtoMessage() {}
 
 func (x *Gaps) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3160,7 @@ func (x *Gaps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
 func (*Gaps) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Gaps) GetDenied() bool {
@@ -3092,7 +3239,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3251,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3264,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -3150,7 +3297,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3309,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3322,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -3194,7 +3341,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3353,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3366,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -3245,7 +3392,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3404,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3417,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -3311,7 +3458,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3470,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3483,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -3362,7 +3509,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3521,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3534,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Event) GetType() EventType {
@@ -3433,7 +3580,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3592,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3605,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 type StatusResponse struct {
@@ -3510,7 +3657,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3522,7 +3669,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3535,7 +3682,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -3751,7 +3898,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3910,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3923,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -3817,7 +3964,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3829,7 +3976,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3842,7 +3989,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -3864,7 +4011,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +4023,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +4036,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -3916,7 +4063,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +4075,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +4088,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -3966,7 +4113,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3978,7 +4125,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3991,7 +4138,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -4040,7 +4187,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4199,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4212,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Index) GetName() string {
@@ -4121,7 +4268,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4133,7 +4280,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4146,7 +4293,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Alarm) GetCode() string {
@@ -4222,7 +4369,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4234,7 +4381,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4247,7 +4394,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -4397,7 +4544,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4556,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4569,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -4596,7 +4743,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4755,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4768,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -4697,7 +4844,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4856,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +4869,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Trigger) GetPath() string {
@@ -4782,7 +4929,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4794,7 +4941,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4807,7 +4954,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 type PeersResponse struct {
@@ -4820,7 +4967,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4832,7 +4979,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +4992,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -4870,7 +5017,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +5029,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +5042,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 type PausePeersResponse struct {
@@ -4906,7 +5053,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4918,7 +5065,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4931,7 +5078,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 type ResumePeersRequest struct {
@@ -4942,7 +5089,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5101,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5114,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 type ResumePeersResponse struct {
@@ -4978,7 +5125,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5137,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5150,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 type ResetMirrorRequest struct {
@@ -5018,7 +5165,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5177,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5190,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -5075,7 +5222,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5234,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5247,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -5149,7 +5296,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5308,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5321,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -5219,7 +5366,7 @@ type MirrorHold struct {
 
 func (x *MirrorHold) Reset() {
 	*x = MirrorHold{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5231,7 +5378,7 @@ func (x *MirrorHold) String() string {
 func (*MirrorHold) ProtoMessage() {}
 
 func (x *MirrorHold) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5244,7 +5391,7 @@ func (x *MirrorHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
 func (*MirrorHold) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MirrorHold) GetKind() MirrorHold_Kind {
@@ -5288,7 +5435,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5300,7 +5447,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5313,7 +5460,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -5366,7 +5513,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5378,7 +5525,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5391,7 +5538,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 type IDResponse struct {
@@ -5411,7 +5558,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5423,7 +5570,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5436,7 +5583,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *IDResponse) GetName() string {
@@ -5486,7 +5633,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5498,7 +5645,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5511,7 +5658,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -5548,7 +5695,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5560,7 +5707,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5573,7 +5720,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -5626,7 +5773,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5638,7 +5785,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5651,7 +5798,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type ReloadResponse struct {
@@ -5670,7 +5817,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +5829,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +5842,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -5734,7 +5881,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5746,7 +5893,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5759,7 +5906,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type ScrubResponse struct {
@@ -5770,7 +5917,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5782,7 +5929,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5795,7 +5942,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 type ResetClockRequest struct {
@@ -5806,7 +5953,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5965,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5978,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 type ResetClockResponse struct {
@@ -5848,7 +5995,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +6007,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +6020,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -5905,7 +6052,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5917,7 +6064,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5930,7 +6077,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 type BackupResponse struct {
@@ -5962,7 +6109,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +6121,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +6134,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -6089,7 +6236,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6101,7 +6248,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6114,7 +6261,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -6167,7 +6314,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6179,7 +6326,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6192,7 +6339,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -6280,7 +6427,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6292,7 +6439,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6305,7 +6452,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -6343,7 +6490,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6502,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6515,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -6412,7 +6559,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6424,7 +6571,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6437,7 +6584,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -6486,7 +6633,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6645,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6658,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -6559,7 +6706,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6571,7 +6718,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6584,7 +6731,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -6605,7 +6752,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6764,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6777,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -6655,7 +6802,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6667,7 +6814,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6680,7 +6827,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 type LogResponse struct {
@@ -6694,7 +6841,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6706,7 +6853,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6719,7 +6866,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -6759,7 +6906,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6771,7 +6918,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6784,7 +6931,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -6868,7 +7015,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6880,7 +7027,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6893,7 +7040,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -6954,7 +7101,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6966,7 +7113,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6979,7 +7126,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -7070,7 +7217,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7229,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7242,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -7149,7 +7296,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7161,7 +7308,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7174,7 +7321,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -7224,7 +7371,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7383,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7249,7 +7396,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -7278,7 +7425,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7290,7 +7437,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7303,7 +7450,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -7336,7 +7483,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7495,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7508,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -7405,7 +7552,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7417,7 +7564,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7430,7 +7577,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -7476,7 +7623,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7488,7 +7635,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7501,7 +7648,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PathChange) GetPath() string {
@@ -7565,7 +7712,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7577,7 +7724,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7590,7 +7737,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -7616,7 +7763,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7775,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7788,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -7663,7 +7810,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7675,7 +7822,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7688,7 +7835,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -7719,7 +7866,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7731,7 +7878,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7744,7 +7891,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -7779,7 +7926,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7791,7 +7938,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7804,7 +7951,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -7844,7 +7991,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +8003,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +8016,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -7949,7 +8096,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7961,7 +8108,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7974,7 +8121,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -8032,7 +8179,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8044,7 +8191,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8057,7 +8204,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -8112,7 +8259,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8124,7 +8271,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8137,7 +8284,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -8172,7 +8319,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8184,7 +8331,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8197,7 +8344,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -8226,7 +8373,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8238,7 +8385,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8251,7 +8398,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -8280,7 +8427,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8292,7 +8439,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8305,7 +8452,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -8331,7 +8478,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8343,7 +8490,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8356,7 +8503,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -8394,7 +8541,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8406,7 +8553,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8419,7 +8566,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Host) GetName() string {
@@ -8559,7 +8706,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +8718,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +8731,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -8779,7 +8926,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8791,7 +8938,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8804,7 +8951,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -8873,7 +9020,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8885,7 +9032,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8898,7 +9045,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -9025,7 +9172,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9184,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9197,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -9103,7 +9250,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9115,7 +9262,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9128,7 +9275,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -9172,7 +9319,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9184,7 +9331,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9197,7 +9344,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -9262,7 +9409,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9274,7 +9421,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9287,7 +9434,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -9318,7 +9465,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9330,7 +9477,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9343,7 +9490,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -9378,7 +9525,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9390,7 +9537,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9403,7 +9550,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -9432,7 +9579,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9444,7 +9591,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9457,7 +9604,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -9499,7 +9646,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9511,7 +9658,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9524,7 +9671,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -9600,7 +9747,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9612,7 +9759,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9625,7 +9772,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -9643,7 +9790,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9655,7 +9802,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9668,7 +9815,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 type OrdersRequest struct {
@@ -9679,7 +9826,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9691,7 +9838,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9704,7 +9851,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 // OrdersResponse is one order.
@@ -9724,7 +9871,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9736,7 +9883,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9749,7 +9896,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -9798,7 +9945,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9810,7 +9957,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9823,7 +9970,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -9854,7 +10001,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9866,7 +10013,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9879,7 +10026,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -9916,7 +10063,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9928,7 +10075,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9941,7 +10088,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -9985,7 +10132,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +10144,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +10157,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -10040,7 +10187,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10052,7 +10199,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10065,7 +10212,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -10095,7 +10242,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10107,7 +10254,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10120,7 +10267,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -10157,7 +10304,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10169,7 +10316,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10182,7 +10329,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -10212,7 +10359,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10224,7 +10371,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10237,7 +10384,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -10277,15 +10424,17 @@ type WaveAnswer struct {
 	// To a question with a change: the paths whose versions have passed there, and have run for the hold.
 	Passed []string `protobuf:"bytes,41,rep,name=passed,proto3" json:"passed,omitempty"`
 	// To a question with a follower.
-	Signature     *WaveSignature `protobuf:"bytes,50,opt,name=signature,proto3" json:"signature,omitempty"`
-	News          *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
+	Signature *WaveSignature `protobuf:"bytes,50,opt,name=signature,proto3" json:"signature,omitempty"`
+	News      *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
+	// To a question with why.
+	Activity      *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10297,7 +10446,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10310,7 +10459,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -10418,6 +10567,13 @@ func (x *WaveAnswer) GetNews() *WaveNews {
 	return nil
 }
 
+func (x *WaveAnswer) GetActivity() *MirrorActivity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
 // WaveObstacle is wave.Blocker.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10435,7 +10591,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10447,7 +10603,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10460,7 +10616,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -10568,7 +10724,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10580,7 +10736,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10593,7 +10749,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -10782,7 +10938,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10794,7 +10950,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10807,7 +10963,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -10906,7 +11062,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10918,7 +11074,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10931,7 +11087,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -10964,7 +11120,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11132,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11145,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11029,7 +11185,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11041,7 +11197,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11054,7 +11210,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -11102,7 +11258,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11114,7 +11270,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11127,7 +11283,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -11160,7 +11316,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11172,7 +11328,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11185,7 +11341,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Conflict) GetPath() string {
@@ -11261,7 +11417,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11273,7 +11429,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11286,7 +11442,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -11342,7 +11498,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11354,7 +11510,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11367,7 +11523,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -11422,7 +11578,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11434,7 +11590,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11447,7 +11603,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -11513,7 +11669,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11525,7 +11681,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11538,7 +11694,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -11637,7 +11793,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11649,7 +11805,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11662,7 +11818,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -11719,7 +11875,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11731,7 +11887,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11744,7 +11900,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -11777,7 +11933,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11789,7 +11945,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11802,7 +11958,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -11844,7 +12000,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11856,7 +12012,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11869,7 +12025,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -11907,7 +12063,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11919,7 +12075,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11932,7 +12088,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -12013,7 +12169,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12025,7 +12181,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12038,7 +12194,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -12104,7 +12260,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12116,7 +12272,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12129,7 +12285,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -12245,7 +12401,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12257,7 +12413,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12270,7 +12426,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 type WaitingResponse struct {
@@ -12283,7 +12439,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12295,7 +12451,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12308,7 +12464,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -12333,7 +12489,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12345,7 +12501,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12358,7 +12514,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -12399,7 +12555,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12411,7 +12567,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12456,7 +12612,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12468,7 +12624,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12548,7 +12704,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12560,7 +12716,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12679,7 +12835,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12691,7 +12847,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12704,7 +12860,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -12894,7 +13050,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
 	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
 	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\x12\x1c\n" +
-	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xb8\x02\n" +
+	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xf2\x02\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -12909,7 +13065,20 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bmirrored\x18\t \x01(\x03R\bmirrored\x12\x1c\n" +
 	"\ttriggered\x18\n" +
 	" \x01(\x03R\ttriggered\x12\x18\n" +
-	"\awaiting\x18\v \x01(\tR\awaiting\"u\n" +
+	"\awaiting\x18\v \x01(\tR\awaiting\x128\n" +
+	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"\xaa\x02\n" +
+	"\x0eMirrorActivity\x128\n" +
+	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
+	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
+	"\x06output\x18\x03 \x01(\tR\x06output\x12'\n" +
+	"\x0foutput_withheld\x18\x04 \x01(\bR\x0eoutputWithheld\x12\x14\n" +
+	"\x05scope\x18\x05 \x01(\tR\x05scope\"m\n" +
+	"\x05Doing\x12\x15\n" +
+	"\x11DOING_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rDOING_WRITING\x10\x01\x12\x12\n" +
+	"\x0eDOING_CHECKING\x10\x02\x12\x13\n" +
+	"\x0fDOING_RELOADING\x10\x03\x12\x11\n" +
+	"\rDOING_PROBING\x10\x04\"u\n" +
 	"\x0eRolloutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1a\n" +
@@ -13568,7 +13737,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\xf1\x04\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xab\x05\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -13586,7 +13755,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tno_mirror\x18( \x01(\bR\bnoMirror\x12\x16\n" +
 	"\x06passed\x18) \x03(\tR\x06passed\x129\n" +
 	"\tsignature\x182 \x01(\v2\x1b.syncagent.v1.WaveSignatureR\tsignature\x12*\n" +
-	"\x04news\x183 \x01(\v2\x16.syncagent.v1.WaveNewsR\x04news\"m\n" +
+	"\x04news\x183 \x01(\v2\x16.syncagent.v1.WaveNewsR\x04news\x128\n" +
+	"\bactivity\x18F \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -13886,8 +14056,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 157)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -13898,418 +14068,423 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(HostState)(0),                     // 6: syncagent.v1.HostState
 	(WaveTest)(0),                      // 7: syncagent.v1.WaveTest
 	(Rule_By)(0),                       // 8: syncagent.v1.Rule.By
-	(Verdict_Result)(0),                // 9: syncagent.v1.Verdict.Result
-	(MirrorHold_Kind)(0),               // 10: syncagent.v1.MirrorHold.Kind
-	(WaveAnswer_Kind)(0),               // 11: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 12: syncagent.v1.Rule
-	(*Entry)(nil),                      // 13: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 14: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 15: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 16: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 17: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 18: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 19: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 20: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 21: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 22: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 23: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 24: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 25: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 26: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 27: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 28: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 29: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 30: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 31: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 32: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 33: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 34: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 35: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 36: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 37: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 38: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 39: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 40: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 41: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 42: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 43: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 44: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 45: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 46: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 47: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 48: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 49: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 50: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 51: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 52: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 53: syncagent.v1.Index
-	(*Alarm)(nil),                      // 54: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 55: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 56: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 57: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 58: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 59: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 60: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 61: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 62: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 63: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 64: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 65: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 66: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 67: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 68: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 69: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 70: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 71: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 72: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 73: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 74: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 75: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 76: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 77: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 78: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 79: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 80: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 81: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 82: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 83: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 84: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 85: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 86: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 87: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 88: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 89: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 90: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 91: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 92: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 93: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 94: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 95: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 96: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 97: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 98: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 99: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 100: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 101: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 102: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 103: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 104: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 105: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 106: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 107: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 108: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 109: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 110: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 111: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 112: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 113: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 114: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 115: syncagent.v1.Host
-	(*HostReport)(nil),                 // 116: syncagent.v1.HostReport
-	(*StoppedMirror)(nil),              // 117: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 118: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 119: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 120: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 121: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 122: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 123: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 124: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 125: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 126: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 127: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 128: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 129: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 130: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 131: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 132: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 133: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 134: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 135: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 136: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 137: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 138: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 139: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 140: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 141: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 142: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 143: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 144: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 145: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 146: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 147: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 148: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 149: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 150: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 151: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 152: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 153: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 154: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 155: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 156: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 157: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 158: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 159: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 160: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 161: syncagent.v1.WaitingHost
-	nil,                                // 162: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 163: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 164: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 165: syncagent.v1.KnownResponse.Answer
-	nil,                                // 166: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 167: syncagent.v1.ErasureAnswer.Obstacle
-	(*timestamppb.Timestamp)(nil),      // 168: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 169: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 170: google.protobuf.MethodOptions
+	(MirrorActivity_Doing)(0),          // 9: syncagent.v1.MirrorActivity.Doing
+	(Verdict_Result)(0),                // 10: syncagent.v1.Verdict.Result
+	(MirrorHold_Kind)(0),               // 11: syncagent.v1.MirrorHold.Kind
+	(WaveAnswer_Kind)(0),               // 12: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 13: syncagent.v1.Rule
+	(*Entry)(nil),                      // 14: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 15: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 16: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 17: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 18: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 19: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 20: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 21: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 22: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 23: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 24: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 25: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 26: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 27: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 28: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 29: syncagent.v1.HostProgress
+	(*MirrorActivity)(nil),             // 30: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 31: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 32: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 33: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 34: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 35: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 36: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 37: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 38: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 39: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 40: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 41: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 42: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 43: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 44: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 45: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 46: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 47: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 48: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 49: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 50: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 51: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 52: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 53: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 54: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 55: syncagent.v1.Index
+	(*Alarm)(nil),                      // 56: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 57: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 58: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 59: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 60: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 61: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 62: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 63: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 64: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 65: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 66: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 67: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 68: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 69: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 70: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 71: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 72: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 73: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 74: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 75: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 76: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 77: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 78: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 79: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 80: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 81: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 82: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 83: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 84: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 85: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 86: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 87: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 88: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 89: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 90: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 91: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 92: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 93: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 94: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 95: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 96: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 97: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 98: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 99: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 100: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 101: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 102: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 103: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 104: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 105: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 106: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 107: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 108: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 109: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 110: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 111: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 112: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 113: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 114: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 115: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 116: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 117: syncagent.v1.Host
+	(*HostReport)(nil),                 // 118: syncagent.v1.HostReport
+	(*StoppedMirror)(nil),              // 119: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 120: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 121: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 122: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 123: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 124: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 125: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 126: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 127: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 128: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 129: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 130: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 131: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 132: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 133: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 134: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 135: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 136: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 137: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 138: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 139: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 140: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 141: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 142: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 143: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 144: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 145: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 146: syncagent.v1.MirrorPreparation
+	(*ConflictQuestion)(nil),           // 147: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 148: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 149: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 150: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 151: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 152: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 153: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 154: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 155: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 156: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 157: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 158: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 159: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 160: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 161: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 162: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 163: syncagent.v1.WaitingHost
+	nil,                                // 164: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 165: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 166: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 167: syncagent.v1.KnownResponse.Answer
+	nil,                                // 168: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 169: syncagent.v1.ErasureAnswer.Obstacle
+	(*timestamppb.Timestamp)(nil),      // 170: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 171: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 172: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	168, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	168, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	168, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	169, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	14,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	15,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	16,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	17,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	21,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	18,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	105, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	13,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	162, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	163, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	164, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	165, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	169, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	170, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	170, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	170, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	171, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	15,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	16,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	17,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	18,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	22,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	19,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	107, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	14,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	164, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	165, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	166, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	167, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	171, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	28,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	29,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	169, // 21: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	28,  // 22: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	110, // 23: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	35,  // 24: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	13,  // 25: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 26: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	13,  // 27: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	39,  // 28: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	45,  // 29: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 30: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	13,  // 31: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	54,  // 32: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	55,  // 33: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	56,  // 34: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	58,  // 35: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	53,  // 36: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	48,  // 37: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	54,  // 38: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	168, // 39: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	48,  // 40: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	168, // 41: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	57,  // 42: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	9,   // 43: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	55,  // 44: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	10,  // 45: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	68,  // 46: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	169, // 47: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	168, // 48: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	84,  // 49: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	87,  // 50: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	85,  // 51: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	86,  // 52: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	92,  // 53: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	87,  // 54: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	168, // 55: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	101, // 56: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	100, // 57: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	96,  // 58: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	97,  // 59: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	98,  // 60: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	99,  // 61: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	99,  // 62: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	95,  // 63: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	100, // 64: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	13,  // 65: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	13,  // 66: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	168, // 67: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	104, // 68: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	13,  // 69: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	108, // 70: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 71: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 72: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	14,  // 73: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	34,  // 74: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	110, // 75: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	13,  // 76: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	169, // 77: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	115, // 78: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 79: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	116, // 80: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 81: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	168, // 82: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	54,  // 83: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	161, // 84: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	139, // 85: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	138, // 86: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	117, // 87: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	166, // 88: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	136, // 89: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	168, // 90: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	149, // 91: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	137, // 92: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	135, // 93: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	119, // 94: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	121, // 95: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	122, // 96: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	140, // 97: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	123, // 98: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	126, // 99: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	13,  // 100: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	135, // 101: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	133, // 102: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	134, // 103: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	167, // 104: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	11,  // 105: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	140, // 106: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	149, // 107: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	123, // 108: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	120, // 109: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	56,  // 110: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	58,  // 111: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	158, // 112: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	156, // 113: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	149, // 114: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	149, // 115: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	144, // 116: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	149, // 117: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	142, // 118: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	143, // 119: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	57,  // 120: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	57,  // 121: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	149, // 122: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	149, // 123: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	148, // 124: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	145, // 125: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	147, // 126: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	147, // 127: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	147, // 128: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	149, // 129: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	157, // 130: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	152, // 131: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	150, // 132: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	149, // 133: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	148, // 134: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	146, // 135: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	150, // 136: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	149, // 137: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	65,  // 138: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	153, // 139: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	149, // 140: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	68,  // 141: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	66,  // 142: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	105, // 143: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	155, // 144: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	154, // 145: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	57,  // 146: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	57,  // 147: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	161, // 148: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	168, // 149: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	13,  // 150: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	168, // 151: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	168, // 152: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	170, // 153: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	12,  // 154: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	14,  // 155: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	36,  // 156: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	38,  // 157: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	41,  // 158: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	15,  // 159: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	17,  // 160: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	43,  // 161: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	22,  // 162: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	26,  // 163: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	31,  // 164: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	32,  // 165: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	34,  // 166: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	109, // 167: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	111, // 168: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	29,  // 169: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	24,  // 170: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	46,  // 171: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	59,  // 172: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	61,  // 173: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	63,  // 174: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	70,  // 175: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	74,  // 176: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	67,  // 177: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	106, // 178: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	76,  // 179: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	78,  // 180: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	80,  // 181: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	65,  // 182: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	141, // 183: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	19,  // 184: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	49,  // 185: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	51,  // 186: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	113, // 187: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	159, // 188: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	72,  // 189: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	82,  // 190: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	88,  // 191: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	90,  // 192: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	93,  // 193: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	102, // 194: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	124, // 195: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	127, // 196: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	129, // 197: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	131, // 198: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	18,  // 199: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	37,  // 200: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	40,  // 201: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	42,  // 202: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	18,  // 203: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	18,  // 204: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	44,  // 205: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	23,  // 206: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	27,  // 207: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	18,  // 208: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	33,  // 209: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	18,  // 210: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	18,  // 211: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	112, // 212: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	30,  // 213: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	25,  // 214: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	47,  // 215: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	60,  // 216: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	62,  // 217: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	64,  // 218: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	71,  // 219: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	75,  // 220: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	69,  // 221: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	107, // 222: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	77,  // 223: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	79,  // 224: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	81,  // 225: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	66,  // 226: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	151, // 227: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	20,  // 228: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	50,  // 229: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	52,  // 230: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	114, // 231: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	160, // 232: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	73,  // 233: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	83,  // 234: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	89,  // 235: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	91,  // 236: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	94,  // 237: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	103, // 238: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	125, // 239: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	128, // 240: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	130, // 241: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	132, // 242: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	199, // [199:243] is the sub-list for method output_type
-	155, // [155:199] is the sub-list for method input_type
-	154, // [154:155] is the sub-list for extension type_name
-	153, // [153:154] is the sub-list for extension extendee
-	0,   // [0:153] is the sub-list for field type_name
+	30,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	9,   // 22: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
+	171, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	29,  // 24: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	112, // 25: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	37,  // 26: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	14,  // 27: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 28: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	14,  // 29: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	41,  // 30: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	47,  // 31: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 32: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	14,  // 33: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	56,  // 34: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	57,  // 35: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	58,  // 36: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	60,  // 37: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	55,  // 38: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	50,  // 39: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	56,  // 40: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	170, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	50,  // 42: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	170, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	59,  // 44: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	10,  // 45: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	57,  // 46: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	11,  // 47: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	70,  // 48: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	171, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	170, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	86,  // 51: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	89,  // 52: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	87,  // 53: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	88,  // 54: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	94,  // 55: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	89,  // 56: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	170, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	103, // 58: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	102, // 59: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	98,  // 60: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	99,  // 61: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	100, // 62: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	101, // 63: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	101, // 64: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	97,  // 65: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	102, // 66: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	14,  // 67: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	14,  // 68: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	170, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	106, // 70: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	14,  // 71: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	110, // 72: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 73: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 74: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	15,  // 75: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	36,  // 76: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	112, // 77: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	14,  // 78: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	171, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	117, // 80: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 81: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	118, // 82: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 83: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	170, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	56,  // 85: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	163, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	141, // 87: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	140, // 88: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	119, // 89: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	168, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	138, // 91: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	170, // 92: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	151, // 93: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	139, // 94: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	137, // 95: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	121, // 96: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	123, // 97: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	124, // 98: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	142, // 99: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	125, // 100: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	128, // 101: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	14,  // 102: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	137, // 103: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	135, // 104: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	136, // 105: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	169, // 106: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	12,  // 107: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	142, // 108: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	151, // 109: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	125, // 110: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	122, // 111: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	30,  // 112: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	58,  // 113: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	60,  // 114: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	160, // 115: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	158, // 116: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	151, // 117: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	151, // 118: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	146, // 119: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	151, // 120: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	144, // 121: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	145, // 122: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	59,  // 123: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	59,  // 124: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	151, // 125: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	151, // 126: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	150, // 127: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	147, // 128: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	149, // 129: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	149, // 130: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	149, // 131: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	151, // 132: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	159, // 133: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	154, // 134: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	152, // 135: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	151, // 136: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	150, // 137: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	148, // 138: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	152, // 139: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	151, // 140: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	67,  // 141: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	155, // 142: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	151, // 143: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	70,  // 144: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	68,  // 145: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	107, // 146: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	157, // 147: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	156, // 148: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	59,  // 149: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	59,  // 150: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	163, // 151: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	170, // 152: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	14,  // 153: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	170, // 154: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	170, // 155: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	172, // 156: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	13,  // 157: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	15,  // 158: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	38,  // 159: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	40,  // 160: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	43,  // 161: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	16,  // 162: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	18,  // 163: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	45,  // 164: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	23,  // 165: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	27,  // 166: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	33,  // 167: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	34,  // 168: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	36,  // 169: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	111, // 170: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	113, // 171: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	31,  // 172: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	25,  // 173: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	48,  // 174: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	61,  // 175: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	63,  // 176: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	65,  // 177: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	72,  // 178: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	76,  // 179: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	69,  // 180: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	108, // 181: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	78,  // 182: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	80,  // 183: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	82,  // 184: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	67,  // 185: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	143, // 186: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	20,  // 187: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	51,  // 188: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	53,  // 189: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	115, // 190: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	161, // 191: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	74,  // 192: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	84,  // 193: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	90,  // 194: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	92,  // 195: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	95,  // 196: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	104, // 197: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	126, // 198: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	129, // 199: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	131, // 200: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	133, // 201: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	19,  // 202: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	39,  // 203: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	42,  // 204: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	44,  // 205: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	19,  // 206: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	19,  // 207: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	46,  // 208: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	24,  // 209: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	28,  // 210: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	19,  // 211: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	35,  // 212: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	19,  // 213: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	19,  // 214: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	114, // 215: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	32,  // 216: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	26,  // 217: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	49,  // 218: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	62,  // 219: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	64,  // 220: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	66,  // 221: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	73,  // 222: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	77,  // 223: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	71,  // 224: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	109, // 225: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	79,  // 226: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	81,  // 227: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	83,  // 228: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	68,  // 229: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	153, // 230: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	21,  // 231: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	52,  // 232: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	54,  // 233: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	116, // 234: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	162, // 235: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	75,  // 236: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	85,  // 237: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	91,  // 238: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	93,  // 239: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	96,  // 240: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	105, // 241: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	127, // 242: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	130, // 243: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	132, // 244: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	134, // 245: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	202, // [202:246] is the sub-list for method output_type
+	158, // [158:202] is the sub-list for method input_type
+	157, // [157:158] is the sub-list for extension type_name
+	156, // [156:157] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -14330,16 +14505,16 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[43].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[46].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[97].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[44].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[98].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      12,
-			NumMessages:   156,
+			NumEnums:      13,
+			NumMessages:   157,
 			NumExtensions: 1,
 			NumServices:   10,
 		},

@@ -44,6 +44,8 @@ type hostProgress struct {
 
 	deletes deleteList           // covers the deletes among placed; nil: each is asked about by name
 	removal progress.PathVersion // a delete beside placed that the host is not done with; zero: none is known
+
+	activity *apiv1.MirrorActivity // comes with waiting; nil: not known
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -216,11 +218,7 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 	if out.Error != "" && !c.Control && !c.MayRead(p, "/") {
 		out.Error = withoutPaths(out.Error, p)
 	}
-	if c.Control || c.MayRead(p, "/") {
-		out.Waiting = h.waiting
-	} else if h.waiting != "" {
-		out.Waiting = "it waits for its turn"
-	}
+	out.Waiting, out.Activity = h.explanation(c, p)
 	if h.removal.Path != "" {
 		out.Error = "the removal of " + h.removal.Path + " is not done: " + cmp.Or(out.Error, out.Waiting, "it has not taken effect there yet")
 	}
@@ -315,31 +313,6 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}
 	return connect.NewResponse(out), nil
-}
-
-// askWhyWaiting asks the hosts whose files lack a version that they have stored, without a fault.
-func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
-	if q.own.WhyWaiting == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastAnswer) // a host that is off has used up the timeout
-	defer cancel()
-	var all sync.WaitGroup
-	for _, h := range hosts {
-		var lacking []progress.PathVersion
-		for i, r := range h.last.Of {
-			if r.Stage == progress.StageStored && !r.Unmirrored {
-				lacking = append(lacking, h.placed[i])
-			}
-		}
-		if h.removal.Path != "" {
-			lacking = append(lacking, h.removal)
-		}
-		if len(lacking) > 0 && h.last.Fault == "" {
-			all.Go(func() { h.waiting = q.own.WhyWaiting(ctx, h.key, lacking) })
-		}
-	}
-	all.Wait()
 }
 
 // shownBelow returns the current versions at and below a prefix. If the prefix is a deleted path, it returns the version of the

@@ -315,6 +315,9 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	if !final() {
 		q.lastLook(ctx, followed)
 	}
+	if !done() {
+		q.askActivity(ctx, l.hosts, stage, false)
+	}
 	out := caughtUp.answer(l.hosts, access.CallerOf(ctx), q.values.Store.Policy())
 	out.Done = done()
 	if stage > progress.StageStored && !caughtUp.reached() && elsewhere.reached() {

@@ -124,6 +124,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if goal.copies > 0 && stage > progress.StageStored && goal.reached() {
 		return connect.NewResponse(q.answerByPath(ctx, goal, end, len(r.Msg.GetVersions()) > 0)), nil
 	}
+	q.askActivity(ctx, hosts, stage, goal.reached())
 	out := goal.answer(hosts, c, q.values.Store.Policy())
 	if r.Msg.GetConnected() {
 		out.Unreached = leftOut(readers, hosts)

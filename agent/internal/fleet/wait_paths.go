@@ -178,6 +178,7 @@ func (q *Querier) answerByPath(ctx context.Context, g goal, end time.Time, found
 	if len(behind) > 0 {
 		q.lastLook(ctx, hosts) // the first step did not wait for all
 	}
+	q.askActivity(ctx, hosts, g.stage, len(behind) == 0)
 	out := g.answer(hosts, access.CallerOf(ctx), q.values.Store.Policy())
 	out.Done = len(behind) == 0 && ctx.Err() == nil
 	if out.GetDone() {

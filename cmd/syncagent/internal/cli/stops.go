@@ -61,6 +61,20 @@ func CauseOnce(problems []Problem) {
 	}
 }
 
+// CutOutput splits the problem of a host that is held back before the output of the command that has failed. Output may be empty.
+func CutOutput(text string) (problem, output string) {
+	_, held := HeldBack(text)
+	step := strings.Index(text, " (step ")
+	if !held || step < 0 {
+		return text, ""
+	}
+	detail, output, found := strings.Cut(text[step:], "): ")
+	if !found {
+		return text, ""
+	}
+	return text[:step] + detail + ")", output
+}
+
 // NoteStops says which hosts have stopped changes, and counts the hosts that are held back by each.
 func (env *Env) NoteStops(problems []Problem) {
 	var stoppers []string

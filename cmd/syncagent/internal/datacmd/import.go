@@ -122,11 +122,14 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if copied != nil {
 		return err
 	}
-	if late := w.Await(ctx); late != nil {
+	if late := w.AwaitHosts(ctx); late != nil {
 		return late
 	}
 	if mixed := i.Verify(ctx); mixed != nil {
 		return mixed
+	}
+	if err == nil {
+		w.NoteResult()
 	}
 	if !o.watch {
 		return err

@@ -23,7 +23,7 @@ const defaultWait = 5 * time.Minute
 // awaitHosts returns when the hosts of --wait run the file with a serial, which w has written to these paths.
 func awaitHosts(ctx context.Context, env *cli.Env, w *writer.Writer, serial uint64, paths []string, version string) error {
 	env.Timeout = cmp.Or(env.Timeout, defaultWait)
-	if err := w.Await(ctx); err != nil {
+	if err := w.AwaitHosts(ctx); err != nil {
 		return err
 	}
 	policy, err := env.Policy(ctx)

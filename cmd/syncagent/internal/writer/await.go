@@ -26,8 +26,18 @@ var (
 
 const leftUnchanged = "values that this run left unchanged are "
 
-// Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
+// Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or
+// expects. Its last line says how many have.
 func (w *Writer) Await(ctx context.Context) error {
+	if err := w.AwaitHosts(ctx); err != nil {
+		return err
+	}
+	w.NoteResult()
+	return nil
+}
+
+// AwaitHosts is Await without the last line, for a command that can still fail or has a result of its own.
+func (w *Writer) AwaitHosts(ctx context.Context) error {
 	w.printWarnings()
 	defer w.own.lines.Close()
 	defer w.unchanged.lines.Close()
@@ -252,6 +262,7 @@ func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []st
 	}
 	working := a.note(r, hosts)
 	if r.GetDone() {
+		a.result.add(r, hosts, a.own.lines.Count > 0 && a.what != leftUnchanged)
 		return nil
 	}
 	if a.passesAsWhole(ctx, part, r, hosts) {

@@ -110,10 +110,13 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 
 // waitFailure reports the progress of each agent. If the question has named hosts, it blames only those: it did not wait for the others.
 func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named []string, what string) error {
+	rows, outputs := cutOutputs(r.GetHosts())
 	if !w.env.JSON() {
 		table := cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: w.env.StderrIsTerminal()}
-		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), table)
+		w.env.PrintHostProgress(ctx, w.env.Stderr, rows, table)
+		outputs.print(w.env.Stderr)
 	}
+	reason := "" // of a host that waits for something other than its wave
 	var lacking, failed, idle, heldBack []string
 	stage := w.wait.GetStage()
 	unstored, unmirrored := false, stage > apiv1.Stage_STAGE_STORED
@@ -131,6 +134,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 			failed = withName(failed, h.GetName())
 		default:
 			lacking, unstored = append(lacking, h.GetName()), unstored || h.GetStage() == 0
+			reason = cmp.Or(reason, ownReason(h))
 		}
 		unmirrored = unmirrored && h.GetUnmirrored()
 	}
@@ -139,16 +143,23 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 		word = "stored here, but " + what + "not"
 	}
 	f := api.Errorf("replicas", "%s on all requested agents", word).
-		WithHint("the others get it as soon as they are connected; `syncagent hosts --connections` shows the connections, `syncagent hosts PATH` the progress")
+		WithHint("the others get it as soon as they are connected; `syncagent hosts --connections` shows the connections, `syncagent hosts PATH` the progress, " +
+			"--timeout waits longer")
 	if len(lacking) > 0 && !unstored {
 		f.Hint = "they have stored it, and are still working or waiting for their turn; `syncagent hosts PATH` shows the progress, --timeout waits longer"
 	}
 	if len(failed)+len(heldBack) > 0 {
 		f.Message += ": " + failedOn(failed, heldBack)
 		f.Hint = "`syncagent status` on the host shows the cause, `syncagent hosts PATH` the progress"
+		if len(outputs) == 0 && slices.ContainsFunc(r.GetHosts(), withholdsOutput) {
+			f.Hint += "; with `share_output` (--share-output), the command's output is shown here to all who may read the mirror's prefix"
+		}
 	}
 	if len(lacking) > 0 {
 		f.Message += ": not confirmed by " + strings.Join(lacking, ", ")
+	}
+	if reason != "" {
+		f.Message += "; " + reason
 	}
 	// Without names or a number, hosts that have no mirror are not waited for.
 	if len(idle) > 0 && (len(named) > 0 || w.wait.GetAgents() > 0 && !unmirrored) {
@@ -163,7 +174,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 		f.Hint = "it has met no other host yet; `syncagent status` names the addresses that do not answer: check their agents and firewalls"
 	case unmirrored:
 		f.Message += ": no agent has a mirror for it"
-		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one; " +
+		f.Hint = "no host has a mirror for it: `syncagent mirror` and the setting `mirrors` make one; " +
 			"a host runs those of a services file only after `syncagent services enable`"
 	}
 	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))

@@ -15,7 +15,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 )
 
 const (
@@ -35,10 +37,11 @@ func (w *Writer) showWait(ctx context.Context, question *apiv1.WaitRequest) (end
 	ctx, cancel := context.WithCancel(ctx)
 	var looks sync.WaitGroup
 	looks.Go(func() {
+		var line waitLine
 		for pause.For(ctx, lookPause) {
 			r, err := cli.AskWithin(ctx, cli.ShortTimeout, w.agent.KV.Wait, look)
 			if err == nil && len(r.GetHosts()) > 0 { // the wait itself reports errors
-				bar.SetText(waitText(look, r.GetHosts()))
+				bar.SetText(line.text(look, r.GetHosts()))
 			}
 		}
 	})
@@ -49,9 +52,14 @@ func (w *Writer) showWait(ctx context.Context, question *apiv1.WaitRequest) (end
 	}
 }
 
-// waitText counts the hosts at the awaited stage and at each earlier one that is not complete, and names those that are not there.
-// The host that has got furthest comes first: in waves, the others wait for it.
-func waitText(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
+// waitLine makes the progress line of one wait.
+type waitLine struct {
+	inWaves bool // an earlier look has seen a step
+}
+
+// text says what the hosts do. It then counts those at the awaited stage and at each earlier one that is not complete. If nothing is known
+// of their work, it names those that are not there. The host that has got furthest comes first: in waves, the others wait for it.
+func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
 	named, goal := question.GetHosts(), question.GetStage()
 	hosts := slices.DeleteFunc(slices.Clone(all), func(h *apiv1.HostProgress) bool {
 		return len(named) > 0 && !slices.Contains(named, h.GetPeerId())
@@ -84,12 +92,76 @@ func waitText(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
 			pending = append(pending, h.GetName())
 		}
 	}
-	text := strings.Join(counts, ", ")
+	parts := l.work(all, goal)
+	explained := len(parts) > 0
+	parts = append(parts, strings.Join(counts, ", "))
 	if len(failed) > 0 {
-		text += "; failed: " + cli.Some(failed)
+		parts = append(parts, "failed: "+cli.Some(failed))
 	}
-	if len(pending) > 0 {
-		text += "; pending: " + cli.Some(pending)
+	if len(pending) > 0 && !explained {
+		parts = append(parts, "pending: "+cli.Some(pending))
 	}
-	return text
+	return strings.Join(parts, "; ")
+}
+
+// waveReason takes apart the reason of a host that waits for its wave. Hosts send it only as text.
+var waveReason = lazyregexp.New(`^` + progress.WaitsForTurn + `: (.*?) \((step \d+ of \d+), `)
+
+// work says what the wait is for, in up to two parts: a reason of a mirror's own, and the step of the waves with its host. They begin the
+// line, because a narrow terminal cuts off its end. Hosts that were not named count too: one of them may be the canary.
+func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []string) {
+	var reason, step, waitsFor string
+	var busy []*apiv1.HostProgress
+	others := false // a host is neither there nor busy
+	for _, h := range hosts {
+		switch {
+		case h.GetStage() >= goal || h.GetUnmirrored():
+		case h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED:
+			busy = append(busy, h)
+		default:
+			others = true
+			reason = cmp.Or(reason, ownReason(h))
+			if m := waveReason.FindStringSubmatch(h.GetWaiting()); m != nil && step == "" {
+				waitsFor, step = m[1], m[2]
+			}
+		}
+	}
+	if reason != "" {
+		parts = append(parts, reason)
+	}
+	l.inWaves = l.inWaves || step != ""
+	doing := cmp.Or(describeBusy(busy), waitsFor)
+	switch {
+	case doing == "":
+		return parts
+	case step != "":
+		doing = step + ": " + doing
+	case l.inWaves && !others:
+		doing = "last step: " + doing
+	}
+	return append(parts, doing)
+}
+
+// describeBusy names the host that has got furthest, and counts the others that do the same.
+func describeBusy(hosts []*apiv1.HostProgress) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	doingOf := func(h *apiv1.HostProgress) apiv1.MirrorActivity_Doing { return h.GetActivity().GetDoing() }
+	first := slices.MaxFunc(hosts, func(a, b *apiv1.HostProgress) int { return cmp.Compare(doingOf(a), doingOf(b)) })
+	doing := doingOf(first)
+	word := api.EnumWord(doing.Descriptor(), doing.Number())
+	alike := slices.DeleteFunc(slices.Clone(hosts), func(h *apiv1.HostProgress) bool { return doingOf(h) != doing })
+	if len(alike) == 1 {
+		return first.GetName() + " is " + word
+	}
+	return fmt.Sprintf("%s and %d more are %s", first.GetName(), len(alike)-1, word)
+}
+
+// ownReason names a host and says why it waits, unless that is its wave; otherwise it is empty.
+func ownReason(h *apiv1.HostProgress) string {
+	if h.GetWaiting() == "" || strings.HasPrefix(h.GetWaiting(), progress.WaitsForTurn) {
+		return ""
+	}
+	return h.GetName() + ": " + h.GetWaiting()
 }

@@ -39,8 +39,35 @@ func TestWaitText(t *testing.T) {
 		"mirrored 2/2": {Stage: mirrored, Hosts: []string{"3", "4"}},
 		"mirrored 2/3, triggered 1/3; pending: canary, next": {Stage: triggered, Hosts: []string{"2", "3", "4"}},
 	} {
-		if got := waitText(question, hosts); got != want {
+		if got := new(waitLine).text(question, hosts); got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
+	busy := func(name string, doing apiv1.MirrorActivity_Doing) *apiv1.HostProgress {
+		return &apiv1.HostProgress{Name: name, Stage: stored, Activity: &apiv1.MirrorActivity{Doing: doing}}
+	}
+	waits := func(name, why string) *apiv1.HostProgress {
+		return &apiv1.HostProgress{Name: name, Stage: stored, Waiting: why}
+	}
+	const probing, reloading = apiv1.MirrorActivity_DOING_PROBING, apiv1.MirrorActivity_DOING_RELOADING
+	const tries = "it waits for its turn: web3 is trying it (step 1 of 2, /a)"
+	done := &apiv1.HostProgress{Name: "web3", Stage: triggered}
+	var line waitLine
+	for _, look := range []struct {
+		hosts []*apiv1.HostProgress
+		want  string
+	}{
+		{[]*apiv1.HostProgress{busy("web1", reloading), done}, "web1 is reloading; mirrored 1/2, triggered 1/2"},
+		{[]*apiv1.HostProgress{waits("web1", tries), busy("web3", probing)}, "step 1 of 2: web3 is probing; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", tries), {Name: "web3", Stage: stored}}, "step 1 of 2: web3 is trying it; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", "web2 holds the lock"), busy("web2", reloading)}, "web1: web2 holds the lock; web2 is reloading; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{busy("web1", probing), busy("web2", probing), done}, "last step: web1 and 1 more are probing; mirrored 1/3, triggered 1/3"},
+	} {
+		if got := line.text(&apiv1.WaitRequest{Stage: triggered}, look.hosts); got != look.want {
+			t.Errorf("%q, want %q", got, look.want)
 		}
 	}
 }

@@ -61,6 +61,7 @@ type Writer struct {
 	own       expected           // the writes of this command
 	unchanged expected           // see Expect
 	awaited   []string           // the IDs of the hosts that have confirmed something in Await
+	result    result             // of Await
 	warnings  warnings
 	planned   Spool // the paths that a dry run would write
 }

@@ -1,0 +1,58 @@
+package writer
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/printable"
+)
+
+// output is what a failed command has printed, with the first host that is known to have run it.
+type output struct{ host, text string }
+
+// outputs are the different texts of the commands that have failed.
+type outputs []output
+
+// cutOutputs returns the hosts without the output in their errors, and each output once. It comes from the host that has failed, or
+// else from those that it holds back: only they pass on that of an earlier release.
+func cutOutputs(hosts []*apiv1.HostProgress) (rows []*apiv1.HostProgress, all outputs) {
+	for _, h := range hosts {
+		if h.GetError() != "" {
+			all = all.with(h.GetName(), h.GetActivity().GetOutput())
+		}
+	}
+	for _, h := range hosts {
+		row := proto.CloneOf(h)
+		problem, text := cli.CutOutput(h.GetError())
+		if by, _ := cli.HeldBack(problem); by != "" {
+			row.Error = problem
+			all = all.with(by, text)
+		}
+		rows = append(rows, row)
+	}
+	return rows, all
+}
+
+// with adds a text, unless it is empty or there already. A host has one: a second try may have printed another time or file name.
+func (all outputs) with(host, text string) outputs {
+	if text == "" || slices.ContainsFunc(all, func(o output) bool { return o.host == host || o.text == text }) {
+		return all
+	}
+	return append(all, output{host, text})
+}
+
+func (all outputs) print(w io.Writer) {
+	for _, o := range all {
+		fmt.Fprintln(w, printable.Text(fmt.Sprintf("output on %s: %s", o.host, o.text)))
+	}
+}
+
+// withholdsOutput reports whether a host has failed, and share_output would show what its command printed.
+func withholdsOutput(h *apiv1.HostProgress) bool {
+	return h.GetError() != "" && h.GetActivity().GetOutputWithheld()
+}

@@ -1,0 +1,88 @@
+package writer
+
+import (
+	"fmt"
+	"slices"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// result is what a successful wait has seen of each host, by its peer ID.
+type result struct {
+	hosts   map[string]hostResult
+	changed bool // the command has written something
+}
+
+type hostResult struct {
+	reached  bool // it has brought some part of the paths to the stage
+	behind   bool // it was not seen to do so with another part, since enough others had
+	reloaded bool // a command has run there for a write of this one
+}
+
+// add takes the answer about one part of the paths. With named hosts, only these count. Written tells new versions from those that the
+// command has found in place.
+func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
+	if res.hosts == nil {
+		res.hosts = map[string]hostResult{}
+	}
+	res.changed = res.changed || written
+	for _, h := range r.GetHosts() {
+		if len(named) > 0 && !slices.Contains(named, h.GetPeerId()) {
+			continue
+		}
+		its := res.hosts[h.GetPeerId()]
+		switch {
+		case slices.Contains(r.GetStored(), h.GetName()):
+			its.reached = true
+			its.reloaded = its.reloaded || (written && h.GetActivity().GetReloads())
+		case !h.GetUnmirrored():
+			its.behind = true
+		}
+		res.hosts[h.GetPeerId()] = its
+	}
+}
+
+// text is empty if no host was seen to reach the stage.
+func (res *result) text(stage apiv1.Stage) string {
+	reached, reloaded := 0, 0
+	for _, h := range res.hosts {
+		if !h.reached || h.behind {
+			continue
+		}
+		reached++
+		if h.reloaded {
+			reloaded++
+		}
+	}
+	switch {
+	case reached == 0:
+		return ""
+	case !res.changed:
+		return "nothing has changed, and " + hostsHave(reached) + " the values"
+	case stage == apiv1.Stage_STAGE_STORED:
+		return hostsHave(reached) + " stored the change"
+	case reloaded == 0:
+		return hostsHave(reached) + " applied the change"
+	case reloaded == reached:
+		return hostsHave(reached) + " reloaded"
+	}
+	return hostsHave(reached) + " applied the change, and " + hostsHave(reloaded) + " reloaded"
+}
+
+func hostsHave(n int) string {
+	if n == 1 {
+		return "1 host has"
+	}
+	return fmt.Sprintf("%d hosts have", n)
+}
+
+// NoteResult says how many hosts AwaitHosts has seen at the stage. Only a terminal gets that for a plain --wait: cron would mail it.
+func (w *Writer) NoteResult() {
+	stage := w.wait.GetStage()
+	if w.env.JSON() || (stage == apiv1.Stage_STAGE_STORED && !w.env.StderrIsTerminal()) {
+		return
+	}
+	if text := w.result.text(stage); text != "" {
+		w.env.Note("%s", text)
+	}
+}

@@ -1,0 +1,79 @@
+package writer
+
+import (
+	"strings"
+	"testing"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+func TestResultClaimsOnlyWhatWasSeen(t *testing.T) {
+	// A part has a letter for each host: it has reloaded, has the files, is behind, or has no mirror.
+	answer := func(part string) *apiv1.WaitResponse {
+		r := &apiv1.WaitResponse{}
+		for i, is := range part {
+			name := string(rune('a' + i))
+			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Unmirrored: is == '-', Activity: &apiv1.MirrorActivity{Reloads: is == 'r'}})
+			if is == 'r' || is == 'f' {
+				r.Stored = append(r.Stored, name)
+			}
+		}
+		return r
+	}
+	for _, c := range []struct {
+		parts   string
+		named   []string
+		written bool
+		want    string
+	}{
+		{"rrr-", nil, true, "3 hosts have reloaded"},
+		{"rrr", []string{"b"}, true, "1 host has reloaded"},
+		{"rrf", nil, true, "3 hosts have applied the change, and 2 hosts have reloaded"},
+		{"ff", nil, true, "2 hosts have applied the change"},
+		{"rrb r-r", nil, true, "2 hosts have reloaded"},
+		{"rr", nil, false, "nothing has changed, and 2 hosts have the values"},
+		{"--", nil, true, ""},
+	} {
+		var res result
+		for part := range strings.FieldsSeq(c.parts) {
+			res.add(answer(part), c.named, c.written)
+		}
+		if got := res.text(triggered); got != c.want {
+			t.Errorf("%s: %q, want %q", c.parts, got, c.want)
+		}
+	}
+}
+
+// failWith returns all that a failed wait prints into a pipe.
+func failWith(t *testing.T, hosts ...*apiv1.HostProgress) string {
+	var stderr strings.Builder
+	w := &Writer{env: &cli.Env{Stderr: &stderr}, wait: &apiv1.WaitRequest{Stage: triggered}}
+	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: hosts}, nil, ""))
+	return stderr.String() + "error: " + e.Message + "\nhint: " + e.Hint
+}
+
+func TestFailedWaitPrintsTheOutputOfAnEarlierReleaseOnce(t *testing.T) {
+	const held = "mirror m: held back: web2 stopped it: the check refused it (step 1 of 2, /a): open(x): no such file"
+	got := failWith(t,
+		&apiv1.HostProgress{Name: "web1", Stage: stored, Error: held},
+		&apiv1.HostProgress{Name: "web2", Stage: stored, Error: "mirror m: the check refused it"},
+		&apiv1.HostProgress{Name: "web3", Stage: stored, Error: held})
+	if strings.Count(got, "no such file") != 1 || !strings.Contains(got, "output on web2: open(x): no such file\n") {
+		t.Errorf("want the output once:\n%s", got)
+	}
+	if strings.Count(got, "the check refused it") != 3 {
+		t.Errorf("scripts look for the cause in every row:\n%s", got)
+	}
+}
+
+func TestWaitThatTimesOutNamesTheFlagAndTheReason(t *testing.T) {
+	slow := &apiv1.HostProgress{Name: "web1", Stage: mirrored, Waiting: "web2 holds the lock"}
+	off := &apiv1.HostProgress{Name: "web3", Error: "not connected"}
+	for _, got := range []string{failWith(t, slow), failWith(t, slow, off)} {
+		if !strings.Contains(got, "; web1: web2 holds the lock\nhint: ") || !strings.Contains(got, "--timeout") {
+			t.Error(got)
+		}
+	}
+}
