@@ -9517,7 +9517,7 @@ func (x *WaveSignature) GetSignature() []byte {
 type ErasurePlanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Also all paths below it, at most 100,000.
+	// Also all paths below it. At most 100,000 of them may have something new to erase.
 	Recursive     bool `protobuf:"varint,2,opt,name=recursive,proto3" json:"recursive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9639,9 +9639,11 @@ type PlannedErasure struct {
 	// The path is deleted, and a later put would have inherited the mode of an erased version.
 	ForgetsMode bool `protobuf:"varint,8,opt,name=forgets_mode,json=forgetsMode,proto3" json:"forgets_mode,omitempty"`
 	// No version of the path is known. Hosts have to confirm that they hold no value there either.
-	Empty         bool `protobuf:"varint,9,opt,name=empty,proto3" json:"empty,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Empty bool `protobuf:"varint,9,opt,name=empty,proto3" json:"empty,omitempty"`
+	// Without recursive: some values that are named like conflict copies of the path. They stay.
+	ConflictCopies []string `protobuf:"bytes,10,rep,name=conflict_copies,json=conflictCopies,proto3" json:"conflict_copies,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PlannedErasure) Reset() {
@@ -9735,6 +9737,13 @@ func (x *PlannedErasure) GetEmpty() bool {
 		return x.Empty
 	}
 	return false
+}
+
+func (x *PlannedErasure) GetConflictCopies() []string {
+	if x != nil {
+		return x.ConflictCopies
+	}
+	return nil
 }
 
 type PublishOrderRequest struct {
@@ -9994,7 +10003,9 @@ type ConfirmErasureResponse struct {
 	// Peer IDs of the hosts that show a version which an item names singly.
 	ShowsSingle []string `protobuf:"bytes,2,rep,name=shows_single,json=showsSingle,proto3" json:"shows_single,omitempty"`
 	// Peer IDs of the hosts that have a newer policy than this agent. Do not skip them next time.
-	NewerPolicy   []string `protobuf:"bytes,3,rep,name=newer_policy,json=newerPolicy,proto3" json:"newer_policy,omitempty"`
+	NewerPolicy []string `protobuf:"bytes,3,rep,name=newer_policy,json=newerPolicy,proto3" json:"newer_policy,omitempty"`
+	// Peer IDs of the ephemeral hosts that are off, and have said that they stop. Most of them never return.
+	Departed      []string `protobuf:"bytes,4,rep,name=departed,proto3" json:"departed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10046,6 +10057,13 @@ func (x *ConfirmErasureResponse) GetShowsSingle() []string {
 func (x *ConfirmErasureResponse) GetNewerPolicy() []string {
 	if x != nil {
 		return x.NewerPolicy
+	}
+	return nil
+}
+
+func (x *ConfirmErasureResponse) GetDeparted() []string {
+	if x != nil {
+		return x.Departed
 	}
 	return nil
 }
@@ -10180,7 +10198,9 @@ type ErasureQuestion struct {
 	// 1 to 10,000.
 	Items []byte `protobuf:"bytes,1,opt,name=items,proto3" json:"items,omitempty"`
 	// The host must hold no value at these path keys. Each is the key of an item.
-	Empty         [][]byte `protobuf:"bytes,2,rep,name=empty,proto3" json:"empty,omitempty"`
+	Empty [][]byte `protobuf:"bytes,2,rep,name=empty,proto3" json:"empty,omitempty"`
+	// The path keys of all directories above the paths of all items, including "/". At most 10,000. Empty: they are not known.
+	Dirs          [][]byte `protobuf:"bytes,3,rep,name=dirs,proto3" json:"dirs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10225,6 +10245,13 @@ func (x *ErasureQuestion) GetItems() []byte {
 func (x *ErasureQuestion) GetEmpty() [][]byte {
 	if x != nil {
 		return x.Empty
+	}
+	return nil
+}
+
+func (x *ErasureQuestion) GetDirs() [][]byte {
+	if x != nil {
+		return x.Dirs
 	}
 	return nil
 }
@@ -10717,7 +10744,9 @@ type ReportMirrorRequest struct {
 	// The revision of this request, from 4 on.
 	Revision uint32 `protobuf:"varint,25,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Revision 4: all else that the agent needs to know.
-	State         *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
+	State *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
+	// This is no report, but a list from syncagent-services. Nothing counts beside it. Agents up to 0.7.0 refuse it.
+	HeldFiles     *HeldFiles `protobuf:"bytes,50,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10906,6 +10935,67 @@ func (x *ReportMirrorRequest) GetState() *MirrorState {
 	return nil
 }
 
+func (x *ReportMirrorRequest) GetHeldFiles() *HeldFiles {
+	if x != nil {
+		return x.HeldFiles
+	}
+	return nil
+}
+
+// HeldFiles lists the ended services that have left files with values which the host may no longer read. It replaces the last list.
+type HeldFiles struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Services []*HeldFiles_Service   `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	// There may be more, so this list only adds to the last one.
+	Incomplete    bool `protobuf:"varint,2,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldFiles) Reset() {
+	*x = HeldFiles{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldFiles) ProtoMessage() {}
+
+func (x *HeldFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
+func (*HeldFiles) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+}
+
+func (x *HeldFiles) GetServices() []*HeldFiles_Service {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *HeldFiles) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 // MirrorState is the part of a mirror's state that its status does not show.
 type MirrorState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10938,7 +11028,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10950,7 +11040,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10963,7 +11053,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -11062,7 +11152,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11074,7 +11164,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11087,7 +11177,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11120,7 +11210,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11132,7 +11222,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11145,7 +11235,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11185,7 +11275,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11197,7 +11287,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11210,7 +11300,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -11258,7 +11348,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11270,7 +11360,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11283,7 +11373,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -11316,7 +11406,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11328,7 +11418,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11341,7 +11431,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Conflict) GetPath() string {
@@ -11417,7 +11507,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11429,7 +11519,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11442,7 +11532,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -11498,7 +11588,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11510,7 +11600,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11523,7 +11613,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -11578,7 +11668,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11590,7 +11680,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11603,7 +11693,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -11669,7 +11759,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11681,7 +11771,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11694,7 +11784,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -11793,7 +11883,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11805,7 +11895,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11818,7 +11908,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -11868,14 +11958,16 @@ type MirrorCopiesQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Network []byte                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
 	// The path keys in that network, of 16 bytes each. At most 10,000.
-	Keys          [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	// A directory of other programs is searched only if its path key is among these. Empty: all are searched.
+	Dirs          [][]byte `protobuf:"bytes,3,rep,name=dirs,proto3" json:"dirs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11887,7 +11979,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11900,7 +11992,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -11913,6 +12005,13 @@ func (x *MirrorCopiesQuestion) GetNetwork() []byte {
 func (x *MirrorCopiesQuestion) GetKeys() [][]byte {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *MirrorCopiesQuestion) GetDirs() [][]byte {
+	if x != nil {
+		return x.Dirs
 	}
 	return nil
 }
@@ -11933,7 +12032,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11945,7 +12044,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11958,7 +12057,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12000,7 +12099,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12012,7 +12111,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12025,7 +12124,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -12063,7 +12162,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12075,7 +12174,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12088,7 +12187,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -12169,7 +12268,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12181,7 +12280,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12194,7 +12293,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -12260,7 +12359,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12272,7 +12371,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12285,7 +12384,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -12401,7 +12500,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12413,7 +12512,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12426,7 +12525,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 type WaitingResponse struct {
@@ -12439,7 +12538,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12451,7 +12550,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12464,7 +12563,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -12489,7 +12588,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12501,7 +12600,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12514,7 +12613,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -12555,7 +12654,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +12666,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12612,7 +12711,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12624,7 +12723,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12704,7 +12803,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12716,7 +12815,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12835,7 +12934,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12847,7 +12946,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12880,6 +12979,76 @@ func (x *ErasureAnswer_Obstacle) GetDetail() string {
 func (x *ErasureAnswer_Obstacle) GetDetailOf() string {
 	if x != nil {
 		return x.DetailOf
+	}
+	return ""
+}
+
+type HeldFiles_Service struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its directory or file, and its name if it still has one.
+	Dir  string `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The paths of the values in its files. If there are too many, a prefix of all of them takes their place.
+	Paths         []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	Prefix        string   `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldFiles_Service) Reset() {
+	*x = HeldFiles_Service{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldFiles_Service) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldFiles_Service) ProtoMessage() {}
+
+func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
+func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131, 0}
+}
+
+func (x *HeldFiles_Service) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *HeldFiles_Service) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HeldFiles_Service) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *HeldFiles_Service) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
 	}
 	return ""
 }
@@ -13684,7 +13853,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\trecursive\x18\x02 \x01(\bR\trecursive\"[\n" +
 	"\x13ErasurePlanResponse\x122\n" +
 	"\x05paths\x18\x01 \x03(\v2\x1c.syncagent.v1.PlannedErasureR\x05paths\x12\x10\n" +
-	"\x03hlc\x18\x02 \x01(\tR\x03hlc\"\x92\x02\n" +
+	"\x03hlc\x18\x02 \x01(\tR\x03hlc\"\xbb\x02\n" +
 	"\x0ePlannedErasure\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05items\x18\x02 \x01(\fR\x05items\x12\x1b\n" +
@@ -13694,7 +13863,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05newer\x18\x06 \x01(\x03R\x05newer\x12\x14\n" +
 	"\x05stays\x18\a \x01(\bR\x05stays\x12!\n" +
 	"\fforgets_mode\x18\b \x01(\bR\vforgetsMode\x12\x14\n" +
-	"\x05empty\x18\t \x01(\bR\x05empty\"+\n" +
+	"\x05empty\x18\t \x01(\bR\x05empty\x12'\n" +
+	"\x0fconflict_copies\x18\n" +
+	" \x03(\tR\x0econflictCopies\"+\n" +
 	"\x13PublishOrderRequest\x12\x14\n" +
 	"\x05write\x18\x01 \x01(\fR\x05write\"\x16\n" +
 	"\x14PublishOrderResponse\"\x0f\n" +
@@ -13708,11 +13879,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03hlc\x18\x05 \x01(\tR\x03hlc\"f\n" +
 	"\x15ConfirmErasureRequest\x129\n" +
 	"\bquestion\x18\x01 \x01(\v2\x1d.syncagent.v1.ErasureQuestionR\bquestion\x12\x12\n" +
-	"\x04skip\x18\x02 \x03(\tR\x04skip\"\x8f\x01\n" +
+	"\x04skip\x18\x02 \x03(\tR\x04skip\"\xab\x01\n" +
 	"\x16ConfirmErasureResponse\x12/\n" +
 	"\x05hosts\x18\x01 \x03(\v2\x19.syncagent.v1.ErasureHostR\x05hosts\x12!\n" +
 	"\fshows_single\x18\x02 \x03(\tR\vshowsSingle\x12!\n" +
-	"\fnewer_policy\x18\x03 \x03(\tR\vnewerPolicy\"\x8f\x01\n" +
+	"\fnewer_policy\x18\x03 \x03(\tR\vnewerPolicy\x12\x1a\n" +
+	"\bdeparted\x18\x04 \x03(\tR\bdeparted\"\x8f\x01\n" +
 	"\vErasureHost\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x1c\n" +
@@ -13720,10 +13892,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\areasons\x18\x04 \x03(\v2\x1b.syncagent.v1.ErasureReasonR\areasons\";\n" +
 	"\rErasureReason\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
-	"\x06detail\x18\x02 \x01(\tR\x06detail\"=\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\"Q\n" +
 	"\x0fErasureQuestion\x12\x14\n" +
 	"\x05items\x18\x01 \x01(\fR\x05items\x12\x14\n" +
-	"\x05empty\x18\x02 \x03(\fR\x05empty\"\xf0\x01\n" +
+	"\x05empty\x18\x02 \x03(\fR\x05empty\x12\x12\n" +
+	"\x04dirs\x18\x03 \x03(\fR\x04dirs\"\xf0\x01\n" +
 	"\rErasureAnswer\x12B\n" +
 	"\tobstacles\x18\x01 \x03(\v2$.syncagent.v1.ErasureAnswer.ObstacleR\tobstacles\x12#\n" +
 	"\rpolicy_serial\x18\x02 \x01(\x04R\fpolicySerial\x12!\n" +
@@ -13775,7 +13948,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
 	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
 	"\aearlier\x18\a \x01(\bR\aearlier\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\fR\breplaces\"\xba\x06\n" +
+	"\breplaces\x18\b \x01(\fR\breplaces\"\xf2\x06\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -13800,7 +13973,19 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"try_result\x18\x18 \x01(\rR\ttryResult\x12\x1a\n" +
 	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
-	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\xdb\x03\n" +
+	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\x126\n" +
+	"\n" +
+	"held_files\x182 \x01(\v2\x17.syncagent.v1.HeldFilesR\theldFiles\"\xc7\x01\n" +
+	"\tHeldFiles\x12;\n" +
+	"\bservices\x18\x01 \x03(\v2\x1f.syncagent.v1.HeldFiles.ServiceR\bservices\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x02 \x01(\bR\n" +
+	"incomplete\x1a]\n" +
+	"\aService\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xdb\x03\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -13885,10 +14070,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\x12\x1d\n" +
 	"\n" +
 	"list_holds\x18\x05 \x01(\bR\tlistHolds\x12:\n" +
-	"\x06copies\x182 \x01(\v2\".syncagent.v1.MirrorCopiesQuestionR\x06copies\"D\n" +
+	"\x06copies\x182 \x01(\v2\".syncagent.v1.MirrorCopiesQuestionR\x06copies\"X\n" +
 	"\x14MirrorCopiesQuestion\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\fR\anetwork\x12\x12\n" +
-	"\x04keys\x18\x02 \x03(\fR\x04keys\"\x93\x01\n" +
+	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x12\n" +
+	"\x04dirs\x18\x03 \x03(\fR\x04dirs\"\x93\x01\n" +
 	"\fMirrorCopies\x12.\n" +
 	"\x04uses\x18\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x04uses\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x12\x1c\n" +
@@ -14057,7 +14243,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 157)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 159)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -14203,42 +14389,44 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaveAnswer)(nil),                 // 141: syncagent.v1.WaveAnswer
 	(*WaveObstacle)(nil),               // 142: syncagent.v1.WaveObstacle
 	(*ReportMirrorRequest)(nil),        // 143: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 144: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 145: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 146: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 147: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 148: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 149: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 150: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 151: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 152: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 153: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 154: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 155: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 156: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 157: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 158: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 159: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 160: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 161: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 162: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 163: syncagent.v1.WaitingHost
-	nil,                                // 164: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 165: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 166: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 167: syncagent.v1.KnownResponse.Answer
-	nil,                                // 168: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 169: syncagent.v1.ErasureAnswer.Obstacle
-	(*timestamppb.Timestamp)(nil),      // 170: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 171: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 172: google.protobuf.MethodOptions
+	(*HeldFiles)(nil),                  // 144: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 145: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 146: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 147: syncagent.v1.MirrorPreparation
+	(*ConflictQuestion)(nil),           // 148: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 149: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 150: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 151: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 152: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 153: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 154: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 155: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 156: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 157: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 158: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 159: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 160: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 161: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 162: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 163: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 164: syncagent.v1.WaitingHost
+	nil,                                // 165: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 166: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 167: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 168: syncagent.v1.KnownResponse.Answer
+	nil,                                // 169: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 170: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 171: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 172: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 173: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 174: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	170, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	170, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	170, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	171, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	172, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	172, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	172, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	173, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	15,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	16,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	17,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -14247,17 +14435,17 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	19,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	107, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	14,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	164, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	165, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	166, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	167, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	171, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	165, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	166, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	167, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	168, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	173, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	29,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
 	30,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
 	9,   // 22: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	171, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	173, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	29,  // 24: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	112, // 25: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	37,  // 26: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -14275,23 +14463,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	55,  // 38: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	50,  // 39: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	56,  // 40: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	170, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	172, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	50,  // 42: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	170, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	172, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	59,  // 44: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	10,  // 45: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	57,  // 46: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	11,  // 47: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	70,  // 48: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	171, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	170, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	173, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	172, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	86,  // 51: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	89,  // 52: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	87,  // 53: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	88,  // 54: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	94,  // 55: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	89,  // 56: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	170, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	172, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	103, // 58: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	102, // 59: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	98,  // 60: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -14303,7 +14491,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	102, // 66: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	14,  // 67: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	14,  // 68: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	170, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	172, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	106, // 70: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	14,  // 71: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	110, // 72: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -14313,21 +14501,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	36,  // 76: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	112, // 77: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	14,  // 78: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	171, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	173, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	117, // 80: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 81: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	118, // 82: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 83: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	170, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	172, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	56,  // 85: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	163, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	164, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	141, // 87: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	140, // 88: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	119, // 89: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	168, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	169, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
 	138, // 91: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	170, // 92: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	151, // 93: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	172, // 92: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	152, // 93: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	139, // 94: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	137, // 95: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
 	121, // 96: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
@@ -14340,151 +14528,153 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	137, // 103: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
 	135, // 104: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
 	136, // 105: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	169, // 106: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	170, // 106: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
 	12,  // 107: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	142, // 108: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	151, // 109: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	152, // 109: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	125, // 110: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
 	122, // 111: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
 	30,  // 112: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
 	58,  // 113: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	60,  // 114: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	160, // 115: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	158, // 116: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	151, // 117: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	151, // 118: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	146, // 119: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	151, // 120: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	144, // 121: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	145, // 122: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	59,  // 123: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	59,  // 124: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	151, // 125: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	151, // 126: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	150, // 127: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	147, // 128: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	149, // 129: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	149, // 130: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	149, // 131: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	151, // 132: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	159, // 133: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	154, // 134: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	152, // 135: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	151, // 136: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	150, // 137: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	148, // 138: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	152, // 139: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	151, // 140: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	67,  // 141: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	155, // 142: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	151, // 143: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	70,  // 144: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	68,  // 145: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	107, // 146: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	157, // 147: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	156, // 148: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	59,  // 149: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	59,  // 150: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	163, // 151: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	170, // 152: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	14,  // 153: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	170, // 154: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	170, // 155: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	172, // 156: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	13,  // 157: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	15,  // 158: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	38,  // 159: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	40,  // 160: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	43,  // 161: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	16,  // 162: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	18,  // 163: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	45,  // 164: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	23,  // 165: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	27,  // 166: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	33,  // 167: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	34,  // 168: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	36,  // 169: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	111, // 170: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	113, // 171: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	31,  // 172: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	25,  // 173: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	48,  // 174: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	61,  // 175: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	63,  // 176: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	65,  // 177: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	72,  // 178: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	76,  // 179: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	69,  // 180: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	108, // 181: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	78,  // 182: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	80,  // 183: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	82,  // 184: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	67,  // 185: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	143, // 186: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	20,  // 187: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	51,  // 188: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	53,  // 189: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	115, // 190: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	161, // 191: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	74,  // 192: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	84,  // 193: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	90,  // 194: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	92,  // 195: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	95,  // 196: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	104, // 197: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	126, // 198: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	129, // 199: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	131, // 200: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	133, // 201: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	19,  // 202: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	39,  // 203: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	42,  // 204: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	44,  // 205: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	19,  // 206: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	19,  // 207: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	46,  // 208: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	24,  // 209: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	28,  // 210: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	19,  // 211: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	35,  // 212: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	19,  // 213: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	19,  // 214: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	114, // 215: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	32,  // 216: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	26,  // 217: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	49,  // 218: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	62,  // 219: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	64,  // 220: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	66,  // 221: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	73,  // 222: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	77,  // 223: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	71,  // 224: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	109, // 225: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	79,  // 226: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	81,  // 227: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	83,  // 228: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	68,  // 229: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	153, // 230: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	21,  // 231: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	52,  // 232: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	54,  // 233: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	116, // 234: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	162, // 235: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	75,  // 236: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	85,  // 237: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	91,  // 238: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	93,  // 239: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	96,  // 240: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	105, // 241: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	127, // 242: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	130, // 243: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	132, // 244: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	134, // 245: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	202, // [202:246] is the sub-list for method output_type
-	158, // [158:202] is the sub-list for method input_type
-	157, // [157:158] is the sub-list for extension type_name
-	156, // [156:157] is the sub-list for extension extendee
-	0,   // [0:156] is the sub-list for field type_name
+	161, // 115: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	159, // 116: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	152, // 117: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	152, // 118: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	147, // 119: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	152, // 120: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	145, // 121: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	144, // 122: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	171, // 123: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	146, // 124: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	59,  // 125: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	59,  // 126: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	152, // 127: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	152, // 128: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	151, // 129: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	148, // 130: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	150, // 131: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	150, // 132: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	150, // 133: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	152, // 134: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	160, // 135: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	155, // 136: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	153, // 137: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	152, // 138: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	151, // 139: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	149, // 140: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	153, // 141: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	152, // 142: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	67,  // 143: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	156, // 144: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	152, // 145: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	70,  // 146: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	68,  // 147: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	107, // 148: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	158, // 149: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	157, // 150: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	59,  // 151: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	59,  // 152: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	164, // 153: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	172, // 154: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	14,  // 155: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	172, // 156: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	172, // 157: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	174, // 158: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	13,  // 159: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	15,  // 160: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	38,  // 161: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	40,  // 162: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	43,  // 163: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	16,  // 164: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	18,  // 165: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	45,  // 166: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	23,  // 167: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	27,  // 168: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	33,  // 169: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	34,  // 170: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	36,  // 171: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	111, // 172: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	113, // 173: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	31,  // 174: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	25,  // 175: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	48,  // 176: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	61,  // 177: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	63,  // 178: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	65,  // 179: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	72,  // 180: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	76,  // 181: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	69,  // 182: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	108, // 183: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	78,  // 184: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	80,  // 185: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	82,  // 186: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	67,  // 187: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	143, // 188: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	20,  // 189: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	51,  // 190: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	53,  // 191: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	115, // 192: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	162, // 193: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	74,  // 194: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	84,  // 195: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	90,  // 196: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	92,  // 197: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	95,  // 198: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	104, // 199: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	126, // 200: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	129, // 201: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	131, // 202: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	133, // 203: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	19,  // 204: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	39,  // 205: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	42,  // 206: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	44,  // 207: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	19,  // 208: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	19,  // 209: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	46,  // 210: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	24,  // 211: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	28,  // 212: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	19,  // 213: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	35,  // 214: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	19,  // 215: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	19,  // 216: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	114, // 217: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	32,  // 218: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	26,  // 219: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	49,  // 220: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	62,  // 221: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	64,  // 222: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	66,  // 223: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	73,  // 224: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	77,  // 225: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	71,  // 226: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	109, // 227: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	79,  // 228: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	81,  // 229: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	83,  // 230: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	68,  // 231: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	154, // 232: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	21,  // 233: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	52,  // 234: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	54,  // 235: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	116, // 236: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	163, // 237: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	75,  // 238: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	85,  // 239: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	91,  // 240: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	93,  // 241: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	96,  // 242: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	105, // 243: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	127, // 244: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	130, // 245: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	132, // 246: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	134, // 247: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	204, // [204:248] is the sub-list for method output_type
+	160, // [160:204] is the sub-list for method input_type
+	159, // [159:160] is the sub-list for extension type_name
+	158, // [158:159] is the sub-list for extension extendee
+	0,   // [0:158] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -14514,7 +14704,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   157,
+			NumMessages:   159,
 			NumExtensions: 1,
 			NumServices:   10,
 		},
