@@ -6,14 +6,13 @@ type User interface {
 	// Paths are those of the change that waits. None waits once it has been let through, although its commands are yet to come.
 	// Due says that the waves would let it through now. Only then are locks to be taken for it.
 	AtGate(paths []string, due bool) bool
+	// MayRun reports whether a command may start now, and asks for its locks otherwise. It is called again until it may.
+	MayRun() bool
 	// Wait says why the mirror waits for a lock; empty: it does not.
 	Wait() string
 	// Skip lets the next run start without the lock, because an operator has said so.
 	Skip()
 }
-
-// Permit reports whether a command may start now, and asks for the lock otherwise. Again is closed when it is worth another call.
-type Permit func() (ok bool, again <-chan struct{})
 
 // Use is what a mirror does with the lock at one moment. With the zero value it is done with it.
 type Use struct {

@@ -681,21 +681,24 @@ const (
 	MirrorHold_KIND_EXPIRED MirrorHold_Kind = 8
 	// A template that is empty, or lacks values that nobody has deleted.
 	MirrorHold_KIND_TEMPLATE MirrorHold_Kind = 9
+	// A change or a command that waits for a restart lock. all_hosts does not end it.
+	MirrorHold_KIND_LOCK MirrorHold_Kind = 10
 )
 
 // Enum value maps for MirrorHold_Kind.
 var (
 	MirrorHold_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "KIND_REMOVALS",
-		2: "KIND_WAITING",
-		3: "KIND_REFUSED",
-		4: "KIND_STOPPED",
-		5: "KIND_ON_TRIAL",
-		6: "KIND_EDITS",
-		7: "KIND_NO_ROOM",
-		8: "KIND_EXPIRED",
-		9: "KIND_TEMPLATE",
+		0:  "KIND_UNSPECIFIED",
+		1:  "KIND_REMOVALS",
+		2:  "KIND_WAITING",
+		3:  "KIND_REFUSED",
+		4:  "KIND_STOPPED",
+		5:  "KIND_ON_TRIAL",
+		6:  "KIND_EDITS",
+		7:  "KIND_NO_ROOM",
+		8:  "KIND_EXPIRED",
+		9:  "KIND_TEMPLATE",
+		10: "KIND_LOCK",
 	}
 	MirrorHold_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -708,6 +711,7 @@ var (
 		"KIND_NO_ROOM":     7,
 		"KIND_EXPIRED":     8,
 		"KIND_TEMPLATE":    9,
+		"KIND_LOCK":        10,
 	}
 )
 
@@ -794,7 +798,63 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129, 0}
+}
+
+type LockRequest_Need int32
+
+const (
+	// Nothing changes.
+	LockRequest_NEED_UNSPECIFIED LockRequest_Need = 0
+	// The answer waits up to a second for the lock. A wish that is not repeated ends after five seconds. A grant outlasts restarts.
+	LockRequest_NEED_WANT LockRequest_Need = 1
+	// An operator lets it run without the lock. Other hosts then wait until it is done. With trial, that holds for all mirrors of the host.
+	LockRequest_NEED_SKIP LockRequest_Need = 2
+	// It gives the lock back. Without a prefix: all locks.
+	LockRequest_NEED_DONE LockRequest_Need = 3
+)
+
+// Enum value maps for LockRequest_Need.
+var (
+	LockRequest_Need_name = map[int32]string{
+		0: "NEED_UNSPECIFIED",
+		1: "NEED_WANT",
+		2: "NEED_SKIP",
+		3: "NEED_DONE",
+	}
+	LockRequest_Need_value = map[string]int32{
+		"NEED_UNSPECIFIED": 0,
+		"NEED_WANT":        1,
+		"NEED_SKIP":        2,
+		"NEED_DONE":        3,
+	}
+)
+
+func (x LockRequest_Need) Enum() *LockRequest_Need {
+	p := new(LockRequest_Need)
+	*p = x
+	return p
+}
+
+func (x LockRequest_Need) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LockRequest_Need) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[13].Descriptor()
+}
+
+func (LockRequest_Need) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[13]
+}
+
+func (x LockRequest_Need) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LockRequest_Need.Descriptor instead.
+func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2312,7 +2372,9 @@ type MirrorActivity struct {
 	// A mirror with waves has refused a change, and what its command printed is left out.
 	OutputWithheld bool `protobuf:"varint,4,opt,name=output_withheld,json=outputWithheld,proto3" json:"output_withheld,omitempty"`
 	// Only between agents: the prefix of all values that output and the reason for waiting may name.
-	Scope         string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
+	Scope string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
+	// It holds the restart lock of one of these mirrors, and fails. No other host restarts before its repair.
+	FailingHolder bool `protobuf:"varint,120,opt,name=failing_holder,json=failingHolder,proto3" json:"failing_holder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2380,6 +2442,13 @@ func (x *MirrorActivity) GetScope() string {
 		return x.Scope
 	}
 	return ""
+}
+
+func (x *MirrorActivity) GetFailingHolder() bool {
+	if x != nil {
+		return x.FailingHolder
+	}
+	return false
 }
 
 type RolloutRequest struct {
@@ -4537,7 +4606,11 @@ type Mirror struct {
 	// How long its probe may take for a good change. 0: it has none. In a ReportMirrorRequest: revision 4.
 	ProbeMs int64 `protobuf:"varint,30,opt,name=probe_ms,json=probeMs,proto3" json:"probe_ms,omitempty"`
 	// Its probe fails after a step that nothing could refuse. One of the notes says more. In a ReportMirrorRequest: revision 6.
-	ProbeFails    bool `protobuf:"varint,40,opt,name=probe_fails,json=probeFails,proto3" json:"probe_fails,omitempty"`
+	ProbeFails bool `protobuf:"varint,40,opt,name=probe_fails,json=probeFails,proto3" json:"probe_fails,omitempty"`
+	// The prefix of its restart lock; empty: it has none. In a ReportMirrorRequest: revision 7, as lock_wait.
+	RestartLock string `protobuf:"bytes,120,opt,name=restart_lock,json=restartLock,proto3" json:"restart_lock,omitempty"`
+	// Which host keeps it from a restart lock, since when, and what ends that. Empty: it waits for none.
+	LockWait      string `protobuf:"bytes,121,opt,name=lock_wait,json=lockWait,proto3" json:"lock_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4717,6 +4790,20 @@ func (x *Mirror) GetProbeFails() bool {
 		return x.ProbeFails
 	}
 	return false
+}
+
+func (x *Mirror) GetRestartLock() string {
+	if x != nil {
+		return x.RestartLock
+	}
+	return ""
+}
+
+func (x *Mirror) GetLockWait() string {
+	if x != nil {
+		return x.LockWait
+	}
+	return ""
 }
 
 // Verdict is what check, command, triggers and probe of a mirror have made of one change.
@@ -5359,7 +5446,9 @@ type MirrorHold struct {
 	// Of its paths. 0: not known.
 	Count int64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	// The first 20 of them. The file of a template is named by its destination.
-	Paths         []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	// With KIND_WAITING: it waits only for a restart lock.
+	OnlyLock      bool `protobuf:"varint,120,opt,name=only_lock,json=onlyLock,proto3" json:"only_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5415,6 +5504,13 @@ func (x *MirrorHold) GetPaths() []string {
 	return nil
 }
 
+func (x *MirrorHold) GetOnlyLock() bool {
+	if x != nil {
+		return x.OnlyLock
+	}
+	return false
+}
+
 type ConfirmMirrorResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many files are removed.
@@ -5428,7 +5524,11 @@ type ConfirmMirrorResponse struct {
 	// What was granted, or with needs_yes, what would be. A service before 0.5.0 does not tell all of it.
 	Holds []*MirrorHold `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
 	// To ask: nothing was granted.
-	NeedsYes      bool `protobuf:"varint,5,opt,name=needs_yes,json=needsYes,proto3" json:"needs_yes,omitempty"`
+	NeedsYes bool `protobuf:"varint,5,opt,name=needs_yes,json=needsYes,proto3" json:"needs_yes,omitempty"`
+	// The next run on this host does not wait for its restart lock.
+	SkippedLock bool `protobuf:"varint,120,opt,name=skipped_lock,json=skippedLock,proto3" json:"skipped_lock,omitempty"`
+	// With all_hosts: the mirror has a restart lock, for which the commands of all hosts still wait.
+	KeepsLock     bool `protobuf:"varint,121,opt,name=keeps_lock,json=keepsLock,proto3" json:"keeps_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5501,6 +5601,20 @@ func (x *ConfirmMirrorResponse) GetHolds() []*MirrorHold {
 func (x *ConfirmMirrorResponse) GetNeedsYes() bool {
 	if x != nil {
 		return x.NeedsYes
+	}
+	return false
+}
+
+func (x *ConfirmMirrorResponse) GetSkippedLock() bool {
+	if x != nil {
+		return x.SkippedLock
+	}
+	return false
+}
+
+func (x *ConfirmMirrorResponse) GetKeepsLock() bool {
+	if x != nil {
+		return x.KeepsLock
 	}
 	return false
 }
@@ -8699,7 +8813,11 @@ type HostReport struct {
 	// The answer to an ErasureQuestion, in place of all other fields. Absent: the host's release knows no erasures.
 	Erasure *ErasureAnswer `protobuf:"bytes,90,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// As in StatusResponse. Hosts with the same digest may count different numbers of blocks. Empty: its release does not say.
-	BlockDigest   string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
+	BlockDigest string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
+	// Its release knows the setting restart_lock.
+	RestartLocks bool `protobuf:"varint,120,opt,name=restart_locks,json=restartLocks,proto3" json:"restart_locks,omitempty"`
+	// The first 50 mirrors that wait for a restart lock.
+	LockWaits     []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8909,6 +9027,74 @@ func (x *HostReport) GetBlockDigest() string {
 	return ""
 }
 
+func (x *HostReport) GetRestartLocks() bool {
+	if x != nil {
+		return x.RestartLocks
+	}
+	return false
+}
+
+func (x *HostReport) GetLockWaits() []*LockWait {
+	if x != nil {
+		return x.LockWaits
+	}
+	return nil
+}
+
+type LockWait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the mirror. Both fields are empty if the receiver may not read it.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// As Mirror.lock_wait.
+	Why           string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockWait) Reset() {
+	*x = LockWait{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockWait) ProtoMessage() {}
+
+func (x *LockWait) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
+func (*LockWait) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *LockWait) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *LockWait) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
 // How far a service had come when it stopped.
 type StoppedMirror struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8926,7 +9112,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8938,7 +9124,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8951,7 +9137,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -9020,7 +9206,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9032,7 +9218,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9045,7 +9231,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -9172,7 +9358,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9184,7 +9370,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9197,7 +9383,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -9250,7 +9436,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9262,7 +9448,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9275,7 +9461,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -9319,7 +9505,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9331,7 +9517,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9344,7 +9530,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -9409,7 +9595,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9421,7 +9607,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9434,7 +9620,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -9465,7 +9651,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9477,7 +9663,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9490,7 +9676,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -9525,7 +9711,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9537,7 +9723,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9550,7 +9736,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -9579,7 +9765,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9777,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9790,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -9648,7 +9834,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9660,7 +9846,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9673,7 +9859,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -9756,7 +9942,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9768,7 +9954,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9781,7 +9967,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -9799,7 +9985,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9811,7 +9997,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9824,7 +10010,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 type OrdersRequest struct {
@@ -9835,7 +10021,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +10033,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +10046,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 // OrdersResponse is one order.
@@ -9880,7 +10066,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9892,7 +10078,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9905,7 +10091,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -9954,7 +10140,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9966,7 +10152,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9979,7 +10165,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -10012,7 +10198,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10210,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10223,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -10081,7 +10267,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10279,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10292,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -10150,7 +10336,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10162,7 +10348,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10175,7 +10361,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -10207,7 +10393,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10219,7 +10405,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10232,7 +10418,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -10269,7 +10455,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10281,7 +10467,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10294,7 +10480,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -10331,7 +10517,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10343,7 +10529,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10356,7 +10542,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -10386,7 +10572,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10398,7 +10584,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10411,7 +10597,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -10461,7 +10647,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10659,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10672,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -10618,7 +10804,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10630,7 +10816,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10643,7 +10829,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -10753,7 +10939,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10765,7 +10951,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10778,7 +10964,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -10954,7 +11140,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10966,7 +11152,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10979,7 +11165,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -11021,14 +11207,18 @@ type MirrorState struct {
 	// How long its commands may take for one change, by their settings.
 	CommandsMs int64 `protobuf:"varint,30,opt,name=commands_ms,json=commandsMs,proto3" json:"commands_ms,omitempty"`
 	// When it last changed a file, in Unix milliseconds; 0: not since it started.
-	ChangedMs     int64 `protobuf:"varint,31,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
+	ChangedMs int64 `protobuf:"varint,31,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
+	// Revision 7: the change that waits needs a restart lock, which the mirror does not have.
+	LacksLock bool `protobuf:"varint,120,opt,name=lacks_lock,json=lacksLock,proto3" json:"lacks_lock,omitempty"`
+	// Revision 7: it has no waves of its own, and reports "all" only because of its restart lock.
+	LockOnly      bool `protobuf:"varint,121,opt,name=lock_only,json=lockOnly,proto3" json:"lock_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11040,7 +11230,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11053,7 +11243,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -11140,6 +11330,20 @@ func (x *MirrorState) GetChangedMs() int64 {
 	return 0
 }
 
+func (x *MirrorState) GetLacksLock() bool {
+	if x != nil {
+		return x.LacksLock
+	}
+	return false
+}
+
+func (x *MirrorState) GetLockOnly() bool {
+	if x != nil {
+		return x.LockOnly
+	}
+	return false
+}
+
 // MirrorFault is something that is wrong with a mirror, whatever its state.
 type MirrorFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11152,7 +11356,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11164,7 +11368,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11177,7 +11381,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11203,14 +11407,16 @@ type MirrorPreparation struct {
 	// of them stay in the list? At most 1000.
 	Missing []*ListedValue `protobuf:"bytes,30,rep,name=missing,proto3" json:"missing,omitempty"`
 	// In place of these, and answered at once. Agents before 0.4.0 refuse it.
-	Conflicts     *ConflictQuestion `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Conflicts *ConflictQuestion `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// In place of these. Agents of 0.7.0 or earlier refuse it.
+	Lock          *LockRequest `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11222,7 +11428,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11235,7 +11441,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11259,6 +11465,155 @@ func (x *MirrorPreparation) GetConflicts() *ConflictQuestion {
 	return nil
 }
 
+func (x *MirrorPreparation) GetLock() *LockRequest {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+// LockRequest says what a mirror, or the trial of a services file, needs of a restart lock. The agent takes the lock for its host, and
+// grants it to all that want it until the last one is done.
+type LockRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Of the mirror, as in Mirror. For a trial, that of the follower of the services file.
+	Dir string `protobuf:"bytes,2,opt,name=dir,proto3" json:"dir,omitempty"`
+	// As in MirrorState. Empty: any mirror with this directory.
+	Journal string           `protobuf:"bytes,3,opt,name=journal,proto3" json:"journal,omitempty"`
+	Trial   bool             `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`
+	Need    LockRequest_Need `protobuf:"varint,5,opt,name=need,proto3,enum=syncagent.v1.LockRequest_Need" json:"need,omitempty"`
+	// Its last command or probe has failed.
+	Fails         bool `protobuf:"varint,6,opt,name=fails,proto3" json:"fails,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockRequest) Reset() {
+	*x = LockRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockRequest) ProtoMessage() {}
+
+func (x *LockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
+func (*LockRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+}
+
+func (x *LockRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *LockRequest) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *LockRequest) GetJournal() string {
+	if x != nil {
+		return x.Journal
+	}
+	return ""
+}
+
+func (x *LockRequest) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
+func (x *LockRequest) GetNeed() LockRequest_Need {
+	if x != nil {
+		return x.Need
+	}
+	return LockRequest_NEED_UNSPECIFIED
+}
+
+func (x *LockRequest) GetFails() bool {
+	if x != nil {
+		return x.Fails
+	}
+	return false
+}
+
+type LockAnswer struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Granted bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
+	// Why not; empty if the agent has yet to find out.
+	Why           string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockAnswer) Reset() {
+	*x = LockAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockAnswer) ProtoMessage() {}
+
+func (x *LockAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
+func (*LockAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *LockAnswer) GetGranted() bool {
+	if x != nil {
+		return x.Granted
+	}
+	return false
+}
+
+func (x *LockAnswer) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
 // What a mirror in mode both tells its agent. With neither list, it asks for the conflicts that the store has noticed.
 type ConflictQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -11275,7 +11630,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11287,7 +11642,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11300,7 +11655,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -11348,7 +11703,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11360,7 +11715,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11373,7 +11728,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -11406,7 +11761,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11418,7 +11773,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11431,7 +11786,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Conflict) GetPath() string {
@@ -11507,7 +11862,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11519,7 +11874,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11532,7 +11887,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -11588,7 +11943,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11600,7 +11955,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11613,7 +11968,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -11661,14 +12016,16 @@ type MirrorTurn struct {
 	// With held: a path of the write that was refused. Empty: not known.
 	Culprit string `protobuf:"bytes,40,opt,name=culprit,proto3" json:"culprit,omitempty"`
 	// The values that have had their turn, even if others wait. See mirror.Mirror.Release.
-	Released      []*WaitingValue `protobuf:"bytes,41,rep,name=released,proto3" json:"released,omitempty"`
+	Released []*WaitingValue `protobuf:"bytes,41,rep,name=released,proto3" json:"released,omitempty"`
+	// Only a restart lock is missing: the mirror is to take it.
+	NeedsLock     bool `protobuf:"varint,120,opt,name=needs_lock,json=needsLock,proto3" json:"needs_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11680,7 +12037,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11693,7 +12050,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -11731,6 +12088,13 @@ func (x *MirrorTurn) GetReleased() []*WaitingValue {
 	return nil
 }
 
+func (x *MirrorTurn) GetNeedsLock() bool {
+	if x != nil {
+		return x.NeedsLock
+	}
+	return false
+}
+
 type ReportMirrorResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Questions []*MirrorQuestion      `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
@@ -11752,14 +12116,16 @@ type ReportMirrorResponse struct {
 	// As turn, for the values in waiting_aside.
 	TurnAside *MirrorTurn `protobuf:"bytes,40,opt,name=turn_aside,json=turnAside,proto3" json:"turn_aside,omitempty"`
 	// Values that turn_aside has held, and that may wait for a turn again. See mirror.Mirror.LiftHolds.
-	Lifted        []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
+	Lifted []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
+	// To prepare with lock.
+	Lock          *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11771,7 +12137,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11784,7 +12150,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -11864,6 +12230,13 @@ func (x *ReportMirrorResponse) GetLifted() []*WaitingValue {
 	return nil
 }
 
+func (x *ReportMirrorResponse) GetLock() *LockAnswer {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11876,14 +12249,16 @@ type MirrorCommand struct {
 	// List all that a confirmation could grant. Mirrors before 0.5.0 send an empty result.
 	ListHolds bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
 	// Say what it has of some paths. Mirrors of 0.6.0 or earlier send an empty result.
-	Copies        *MirrorCopiesQuestion `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
+	Copies *MirrorCopiesQuestion `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
+	// With confirm: the next run does not wait for the restart lock.
+	SkipLock      bool `protobuf:"varint,120,opt,name=skip_lock,json=skipLock,proto3" json:"skip_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11895,7 +12270,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11908,7 +12283,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -11953,6 +12328,13 @@ func (x *MirrorCommand) GetCopies() *MirrorCopiesQuestion {
 	return nil
 }
 
+func (x *MirrorCommand) GetSkipLock() bool {
+	if x != nil {
+		return x.SkipLock
+	}
+	return false
+}
+
 // MirrorCopiesQuestion names paths by their hashes, as an order to erase them does.
 type MirrorCopiesQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -11967,7 +12349,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11979,7 +12361,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11992,7 +12374,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -12032,7 +12414,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12044,7 +12426,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12057,7 +12439,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12092,14 +12474,16 @@ type MirrorHolds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Holds []*MirrorHold          `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
 	// The paths of all values that its commands judge at this moment.
-	OnTrial       []string `protobuf:"bytes,2,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"`
+	OnTrial []string `protobuf:"bytes,2,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"`
+	// It has a restart lock, or waits for one.
+	Locked        bool `protobuf:"varint,120,opt,name=locked,proto3" json:"locked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12111,7 +12495,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12124,7 +12508,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -12141,6 +12525,13 @@ func (x *MirrorHolds) GetOnTrial() []string {
 	return nil
 }
 
+func (x *MirrorHolds) GetLocked() bool {
+	if x != nil {
+		return x.Locked
+	}
+	return false
+}
+
 type MirrorResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in the command.
@@ -12155,14 +12546,16 @@ type MirrorResult struct {
 	// As in ConfirmMirrorResponse.
 	Released int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
 	// Only to copies.
-	Copies        *MirrorCopies `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
+	Copies *MirrorCopies `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
+	// As in ConfirmMirrorResponse.
+	SkippedLock   bool `protobuf:"varint,120,opt,name=skipped_lock,json=skippedLock,proto3" json:"skipped_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12174,7 +12567,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12187,7 +12580,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -12253,6 +12646,13 @@ func (x *MirrorResult) GetCopies() *MirrorCopies {
 	return nil
 }
 
+func (x *MirrorResult) GetSkippedLock() bool {
+	if x != nil {
+		return x.SkippedLock
+	}
+	return false
+}
+
 // MirrorQuestion asks how far a mirror is with a version of a path.
 type MirrorQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -12268,7 +12668,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12280,7 +12680,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12293,7 +12693,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -12359,7 +12759,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12371,7 +12771,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12384,7 +12784,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -12500,7 +12900,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12512,7 +12912,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12525,7 +12925,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 type WaitingResponse struct {
@@ -12538,7 +12938,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12550,7 +12950,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12563,7 +12963,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -12588,7 +12988,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12600,7 +13000,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12613,7 +13013,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -12654,7 +13054,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12666,7 +13066,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12711,7 +13111,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12723,7 +13123,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12803,7 +13203,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12815,7 +13215,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12934,7 +13334,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12946,7 +13346,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12959,7 +13359,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -12997,7 +13397,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +13409,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +13422,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -13235,13 +13635,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\ttriggered\x18\n" +
 	" \x01(\x03R\ttriggered\x12\x18\n" +
 	"\awaiting\x18\v \x01(\tR\awaiting\x128\n" +
-	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"\xaa\x02\n" +
+	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"\xd1\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x12'\n" +
 	"\x0foutput_withheld\x18\x04 \x01(\bR\x0eoutputWithheld\x12\x14\n" +
-	"\x05scope\x18\x05 \x01(\tR\x05scope\"m\n" +
+	"\x05scope\x18\x05 \x01(\tR\x05scope\x12%\n" +
+	"\x0efailing_holder\x18x \x01(\bR\rfailingHolder\"m\n" +
 	"\x05Doing\x12\x15\n" +
 	"\x11DOING_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rDOING_WRITING\x10\x01\x12\x12\n" +
@@ -13428,7 +13829,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arelayed\x18\x14 \x01(\bR\arelayedB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xbd\x04\n" +
+	"\x0e_clock_skew_ms\"\xfd\x04\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -13454,7 +13855,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fpublic_error\x18\x18 \x01(\tR\vpublicError\x12\x19\n" +
 	"\bprobe_ms\x18\x1e \x01(\x03R\aprobeMs\x12\x1f\n" +
 	"\vprobe_fails\x18( \x01(\bR\n" +
-	"probeFails\"\xd4\x02\n" +
+	"probeFails\x12!\n" +
+	"\frestart_lock\x18x \x01(\tR\vrestartLock\x12\x1b\n" +
+	"\tlock_wait\x18y \x01(\tR\blockWait\"\xd4\x02\n" +
 	"\aVerdict\x124\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +
@@ -13501,12 +13904,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\x12\x10\n" +
 	"\x03ask\x18\x03 \x01(\bR\x03ask\x12\x10\n" +
-	"\x03yes\x18\x04 \x01(\bR\x03yes\"\xad\x02\n" +
+	"\x03yes\x18\x04 \x01(\bR\x03yes\"\xd9\x02\n" +
 	"\n" +
 	"MirrorHold\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.MirrorHold.KindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x14\n" +
-	"\x05paths\x18\x03 \x03(\tR\x05paths\"\xbf\x01\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x1b\n" +
+	"\tonly_lock\x18x \x01(\bR\bonlyLock\"\xce\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_REMOVALS\x10\x01\x12\x10\n" +
@@ -13518,14 +13922,19 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"KIND_EDITS\x10\x06\x12\x10\n" +
 	"\fKIND_NO_ROOM\x10\a\x12\x10\n" +
 	"\fKIND_EXPIRED\x10\b\x12\x11\n" +
-	"\rKIND_TEMPLATE\x10\t\"\xd3\x01\n" +
+	"\rKIND_TEMPLATE\x10\t\x12\r\n" +
+	"\tKIND_LOCK\x10\n" +
+	"\"\x95\x02\n" +
 	"\x15ConfirmMirrorResponse\x12\x1a\n" +
 	"\bremovals\x18\x01 \x01(\x03R\bremovals\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\x12\x1a\n" +
 	"\breleased\x18\x1e \x01(\x03R\breleased\x12.\n" +
 	"\x05holds\x18\x04 \x03(\v2\x18.syncagent.v1.MirrorHoldR\x05holds\x12\x1b\n" +
-	"\tneeds_yes\x18\x05 \x01(\bR\bneedsYes\"\v\n" +
+	"\tneeds_yes\x18\x05 \x01(\bR\bneedsYes\x12!\n" +
+	"\fskipped_lock\x18x \x01(\bR\vskippedLock\x12\x1d\n" +
+	"\n" +
+	"keeps_lock\x18y \x01(\bR\tkeepsLock\"\v\n" +
 	"\tIDRequest\"}\n" +
 	"\n" +
 	"IDResponse\x12\x12\n" +
@@ -13764,7 +14173,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\x86\b\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xe2\b\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -13794,11 +14203,17 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x12%\n" +
 	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x125\n" +
 	"\aerasure\x18Z \x01(\v2\x1b.syncagent.v1.ErasureAnswerR\aerasure\x12!\n" +
-	"\fblock_digest\x18d \x01(\tR\vblockDigest\x1a8\n" +
+	"\fblock_digest\x18d \x01(\tR\vblockDigest\x12#\n" +
+	"\rrestart_locks\x18x \x01(\bR\frestartLocks\x125\n" +
+	"\n" +
+	"lock_waits\x18y \x03(\v2\x16.syncagent.v1.LockWaitR\tlockWaits\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x96\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"4\n" +
+	"\bLockWait\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\"\x96\x01\n" +
 	"\rStoppedMirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
@@ -13985,7 +14400,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xdb\x03\n" +
+	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\x97\x04\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -14002,14 +14417,34 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vcommands_ms\x18\x1e \x01(\x03R\n" +
 	"commandsMs\x12\x1d\n" +
 	"\n" +
-	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\";\n" +
+	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\x12\x1d\n" +
+	"\n" +
+	"lacks_lock\x18x \x01(\bR\tlacksLock\x12\x1b\n" +
+	"\tlock_only\x18y \x01(\bR\blockOnly\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x9a\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xc9\x01\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\x123\n" +
 	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\x12<\n" +
-	"\tconflicts\x18\x1f \x01(\v2\x1e.syncagent.v1.ConflictQuestionR\tconflicts\"\xba\x01\n" +
+	"\tconflicts\x18\x1f \x01(\v2\x1e.syncagent.v1.ConflictQuestionR\tconflicts\x12-\n" +
+	"\x04lock\x18x \x01(\v2\x19.syncagent.v1.LockRequestR\x04lock\"\xfc\x01\n" +
+	"\vLockRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
+	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x18\n" +
+	"\ajournal\x18\x03 \x01(\tR\ajournal\x12\x14\n" +
+	"\x05trial\x18\x04 \x01(\bR\x05trial\x122\n" +
+	"\x04need\x18\x05 \x01(\x0e2\x1e.syncagent.v1.LockRequest.NeedR\x04need\x12\x14\n" +
+	"\x05fails\x18\x06 \x01(\bR\x05fails\"I\n" +
+	"\x04Need\x12\x14\n" +
+	"\x10NEED_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tNEED_WANT\x10\x01\x12\r\n" +
+	"\tNEED_SKIP\x10\x02\x12\r\n" +
+	"\tNEED_DONE\x10\x03\"8\n" +
+	"\n" +
+	"LockAnswer\x12\x18\n" +
+	"\agranted\x18\x01 \x01(\bR\agranted\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\"\xba\x01\n" +
 	"\x10ConflictQuestion\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
 	"\ainclude\x18\x02 \x03(\tR\ainclude\x12\x18\n" +
@@ -14040,14 +14475,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
 	"\acommand\x18\x04 \x01(\bR\acommand\x12\x18\n" +
 	"\acontent\x18\n" +
-	" \x01(\fR\acontent\"\x98\x01\n" +
+	" \x01(\fR\acontent\"\xb7\x01\n" +
 	"\n" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
-	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\"\xa3\x04\n" +
+	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\x12\x1d\n" +
+	"\n" +
+	"needs_lock\x18x \x01(\bR\tneedsLock\"\xd1\x04\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -14061,7 +14498,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tconflicts\x18\x1f \x01(\v2\x1c.syncagent.v1.ConflictAnswerR\tconflicts\x127\n" +
 	"\n" +
 	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
-	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\"\xf2\x01\n" +
+	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\x12,\n" +
+	"\x04lock\x18x \x01(\v2\x18.syncagent.v1.LockAnswerR\x04lock\"\x8f\x02\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -14070,7 +14508,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\x12\x1d\n" +
 	"\n" +
 	"list_holds\x18\x05 \x01(\bR\tlistHolds\x12:\n" +
-	"\x06copies\x182 \x01(\v2\".syncagent.v1.MirrorCopiesQuestionR\x06copies\"X\n" +
+	"\x06copies\x182 \x01(\v2\".syncagent.v1.MirrorCopiesQuestionR\x06copies\x12\x1b\n" +
+	"\tskip_lock\x18x \x01(\bR\bskipLock\"X\n" +
 	"\x14MirrorCopiesQuestion\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\fR\anetwork\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x12\n" +
@@ -14079,10 +14518,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04uses\x18\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x04uses\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x12\x1c\n" +
 	"\tleftovers\x18\x03 \x03(\tR\tleftovers\x12\x1b\n" +
-	"\tset_aside\x18\x04 \x03(\tR\bsetAside\"X\n" +
+	"\tset_aside\x18\x04 \x03(\tR\bsetAside\"p\n" +
 	"\vMirrorHolds\x12.\n" +
 	"\x05holds\x18\x01 \x03(\v2\x18.syncagent.v1.MirrorHoldR\x05holds\x12\x19\n" +
-	"\bon_trial\x18\x02 \x03(\tR\aonTrial\"\xda\x02\n" +
+	"\bon_trial\x18\x02 \x03(\tR\aonTrial\x12\x16\n" +
+	"\x06locked\x18x \x01(\bR\x06locked\"\xfd\x02\n" +
 	"\fMirrorResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04held\x18\x02 \x03(\tR\x04held\x12\x1a\n" +
@@ -14093,7 +14533,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\achanges\x18\x06 \x01(\x03R\achanges\x12/\n" +
 	"\x05holds\x18\a \x01(\v2\x19.syncagent.v1.MirrorHoldsR\x05holds\x12\x1a\n" +
 	"\breleased\x18\x1e \x01(\x03R\breleased\x122\n" +
-	"\x06copies\x182 \x01(\v2\x1a.syncagent.v1.MirrorCopiesR\x06copies\"r\n" +
+	"\x06copies\x182 \x01(\v2\x1a.syncagent.v1.MirrorCopiesR\x06copies\x12!\n" +
+	"\fskipped_lock\x18x \x01(\bR\vskippedLock\"r\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -14242,8 +14683,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 159)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 162)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -14258,423 +14699,431 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Verdict_Result)(0),                // 10: syncagent.v1.Verdict.Result
 	(MirrorHold_Kind)(0),               // 11: syncagent.v1.MirrorHold.Kind
 	(WaveAnswer_Kind)(0),               // 12: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 13: syncagent.v1.Rule
-	(*Entry)(nil),                      // 14: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 15: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 16: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 17: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 18: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 19: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 20: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 21: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 22: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 23: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 24: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 25: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 26: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 27: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 28: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 29: syncagent.v1.HostProgress
-	(*MirrorActivity)(nil),             // 30: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 31: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 32: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 33: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 34: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 35: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 36: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 37: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 38: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 39: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 40: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 41: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 42: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 43: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 44: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 45: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 46: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 47: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 48: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 49: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 50: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 51: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 52: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 53: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 54: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 55: syncagent.v1.Index
-	(*Alarm)(nil),                      // 56: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 57: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 58: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 59: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 60: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 61: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 62: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 63: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 64: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 65: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 66: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 67: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 68: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 69: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 70: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 71: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 72: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 73: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 74: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 75: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 76: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 77: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 78: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 79: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 80: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 81: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 82: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 83: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 84: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 85: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 86: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 87: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 88: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 89: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 90: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 91: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 92: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 93: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 94: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 95: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 96: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 97: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 98: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 99: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 100: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 101: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 102: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 103: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 104: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 105: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 106: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 107: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 108: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 109: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 110: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 111: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 112: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 113: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 114: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 115: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 116: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 117: syncagent.v1.Host
-	(*HostReport)(nil),                 // 118: syncagent.v1.HostReport
-	(*StoppedMirror)(nil),              // 119: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 120: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 121: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 122: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 123: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 124: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 125: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 126: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 127: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 128: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 129: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 130: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 131: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 132: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 133: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 134: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 135: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 136: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 137: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 138: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 139: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 140: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 141: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 142: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 143: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 144: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 145: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 146: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 147: syncagent.v1.MirrorPreparation
-	(*ConflictQuestion)(nil),           // 148: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 149: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 150: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 151: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 152: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 153: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 154: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 155: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 156: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 157: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 158: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 159: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 160: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 161: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 162: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 163: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 164: syncagent.v1.WaitingHost
-	nil,                                // 165: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 166: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 167: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 168: syncagent.v1.KnownResponse.Answer
-	nil,                                // 169: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 170: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 171: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 172: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 173: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 174: google.protobuf.MethodOptions
+	(LockRequest_Need)(0),              // 13: syncagent.v1.LockRequest.Need
+	(*Rule)(nil),                       // 14: syncagent.v1.Rule
+	(*Entry)(nil),                      // 15: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 16: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 17: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 18: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 19: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 20: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 21: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 22: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 23: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 24: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 25: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 26: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 27: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 28: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 29: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 30: syncagent.v1.HostProgress
+	(*MirrorActivity)(nil),             // 31: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 32: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 33: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 34: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 35: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 36: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 37: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 38: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 39: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 40: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 41: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 42: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 43: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 44: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 45: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 46: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 47: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 48: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 49: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 50: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 51: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 52: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 53: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 54: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 55: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 56: syncagent.v1.Index
+	(*Alarm)(nil),                      // 57: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 58: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 59: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 60: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 61: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 62: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 63: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 64: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 65: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 66: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 67: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 68: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 69: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 70: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 71: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 72: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 73: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 74: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 75: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 76: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 77: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 78: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 79: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 80: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 81: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 82: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 83: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 84: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 85: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 86: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 87: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 88: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 89: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 90: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 91: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 92: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 93: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 94: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 95: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 96: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 97: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 98: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 99: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 100: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 101: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 102: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 103: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 104: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 105: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 106: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 107: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 108: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 109: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 110: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 111: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 112: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 113: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 114: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 115: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 116: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 117: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 118: syncagent.v1.Host
+	(*HostReport)(nil),                 // 119: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 120: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 121: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 122: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 123: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 124: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 125: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 126: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 127: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 128: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 129: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 130: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 131: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 132: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 133: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 134: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 135: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 136: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 137: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 138: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 139: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 140: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 141: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 142: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 143: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 144: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 145: syncagent.v1.ReportMirrorRequest
+	(*HeldFiles)(nil),                  // 146: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 147: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 148: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 149: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 150: syncagent.v1.LockRequest
+	(*LockAnswer)(nil),                 // 151: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 152: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 153: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 154: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 155: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 156: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 157: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 158: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 159: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 160: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 161: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 162: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 163: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 164: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 165: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 166: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 167: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 168: syncagent.v1.WaitingHost
+	nil,                                // 169: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 170: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 171: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 172: syncagent.v1.KnownResponse.Answer
+	nil,                                // 173: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 174: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 175: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 176: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 177: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 178: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	172, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	172, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	172, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	173, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	15,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	16,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	17,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	18,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	22,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	19,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	107, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	14,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	165, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	166, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	167, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	168, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	173, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	176, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	176, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	176, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	177, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	16,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	17,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	18,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	19,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	23,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	20,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	108, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	15,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	169, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	170, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	171, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	172, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	177, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	29,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	30,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	30,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	31,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
 	9,   // 22: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	173, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	29,  // 24: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	112, // 25: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	37,  // 26: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	14,  // 27: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	177, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	30,  // 24: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	113, // 25: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	38,  // 26: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	15,  // 27: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	1,   // 28: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	14,  // 29: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	41,  // 30: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	47,  // 31: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	15,  // 29: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	42,  // 30: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	48,  // 31: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	2,   // 32: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	14,  // 33: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	56,  // 34: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	57,  // 35: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	58,  // 36: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	60,  // 37: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	55,  // 38: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	50,  // 39: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	56,  // 40: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	172, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	50,  // 42: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	172, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	59,  // 44: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	15,  // 33: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	57,  // 34: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	58,  // 35: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	59,  // 36: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	61,  // 37: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	56,  // 38: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	51,  // 39: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	57,  // 40: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	176, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	51,  // 42: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	176, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	60,  // 44: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	10,  // 45: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	57,  // 46: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	58,  // 46: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	11,  // 47: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	70,  // 48: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	173, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	172, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	86,  // 51: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	89,  // 52: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	87,  // 53: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	88,  // 54: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	94,  // 55: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	89,  // 56: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	172, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	103, // 58: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	102, // 59: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	98,  // 60: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	99,  // 61: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	100, // 62: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	101, // 63: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	101, // 64: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	97,  // 65: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	102, // 66: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	14,  // 67: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	14,  // 68: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	172, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	106, // 70: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	14,  // 71: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	110, // 72: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	71,  // 48: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	177, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	176, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	87,  // 51: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	90,  // 52: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	88,  // 53: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	89,  // 54: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	95,  // 55: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	90,  // 56: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	176, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	104, // 58: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	103, // 59: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	99,  // 60: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	100, // 61: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	101, // 62: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	102, // 63: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	102, // 64: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	98,  // 65: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	103, // 66: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	15,  // 67: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	15,  // 68: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	176, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	107, // 70: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	15,  // 71: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	111, // 72: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
 	3,   // 73: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
 	4,   // 74: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	15,  // 75: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	36,  // 76: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	112, // 77: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	14,  // 78: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	173, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	117, // 80: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	16,  // 75: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	37,  // 76: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	113, // 77: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	15,  // 78: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	177, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	118, // 80: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 81: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	118, // 82: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	119, // 82: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 83: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	172, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	56,  // 85: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	164, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	141, // 87: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	140, // 88: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	119, // 89: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	169, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	138, // 91: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	172, // 92: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	152, // 93: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	139, // 94: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	137, // 95: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	121, // 96: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	123, // 97: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	124, // 98: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	142, // 99: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	125, // 100: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	128, // 101: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	14,  // 102: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	137, // 103: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	135, // 104: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	136, // 105: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	170, // 106: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	12,  // 107: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	142, // 108: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	152, // 109: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	125, // 110: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	122, // 111: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	30,  // 112: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	58,  // 113: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	60,  // 114: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	161, // 115: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	159, // 116: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	152, // 117: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	152, // 118: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	147, // 119: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	152, // 120: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	145, // 121: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	144, // 122: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	171, // 123: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	146, // 124: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	59,  // 125: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	59,  // 126: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	152, // 127: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	152, // 128: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	151, // 129: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	148, // 130: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	150, // 131: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	150, // 132: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	150, // 133: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	152, // 134: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	160, // 135: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	155, // 136: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	153, // 137: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	152, // 138: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	151, // 139: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	149, // 140: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	153, // 141: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	152, // 142: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	67,  // 143: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	156, // 144: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	152, // 145: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	70,  // 146: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	68,  // 147: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	107, // 148: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	158, // 149: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	157, // 150: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	59,  // 151: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	59,  // 152: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	164, // 153: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	172, // 154: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	14,  // 155: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	172, // 156: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	172, // 157: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	174, // 158: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	13,  // 159: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	15,  // 160: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	38,  // 161: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	40,  // 162: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	43,  // 163: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	16,  // 164: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	18,  // 165: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	45,  // 166: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	23,  // 167: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	27,  // 168: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	33,  // 169: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	34,  // 170: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	36,  // 171: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	111, // 172: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	113, // 173: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	31,  // 174: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	25,  // 175: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	48,  // 176: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	61,  // 177: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	63,  // 178: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	65,  // 179: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	72,  // 180: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	76,  // 181: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	69,  // 182: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	108, // 183: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	78,  // 184: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	80,  // 185: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	82,  // 186: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	67,  // 187: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	143, // 188: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	20,  // 189: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	51,  // 190: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	53,  // 191: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	115, // 192: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	162, // 193: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	74,  // 194: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	84,  // 195: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	90,  // 196: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	92,  // 197: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	95,  // 198: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	104, // 199: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	126, // 200: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	129, // 201: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	131, // 202: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	133, // 203: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	19,  // 204: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	39,  // 205: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	42,  // 206: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	44,  // 207: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	19,  // 208: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	19,  // 209: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	46,  // 210: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	24,  // 211: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	28,  // 212: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	19,  // 213: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	35,  // 214: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	19,  // 215: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	19,  // 216: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	114, // 217: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	32,  // 218: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	26,  // 219: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	49,  // 220: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	62,  // 221: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	64,  // 222: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	66,  // 223: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	73,  // 224: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	77,  // 225: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	71,  // 226: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	109, // 227: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	79,  // 228: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	81,  // 229: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	83,  // 230: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	68,  // 231: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	154, // 232: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	21,  // 233: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	52,  // 234: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	54,  // 235: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	116, // 236: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	163, // 237: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	75,  // 238: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	85,  // 239: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	91,  // 240: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	93,  // 241: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	96,  // 242: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	105, // 243: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	127, // 244: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	130, // 245: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	132, // 246: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	134, // 247: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	204, // [204:248] is the sub-list for method output_type
-	160, // [160:204] is the sub-list for method input_type
-	159, // [159:160] is the sub-list for extension type_name
-	158, // [158:159] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	176, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	57,  // 85: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	168, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	143, // 87: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	142, // 88: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	121, // 89: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	173, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	140, // 91: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	120, // 92: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	176, // 93: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	156, // 94: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	141, // 95: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	139, // 96: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	123, // 97: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	125, // 98: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	126, // 99: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	144, // 100: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	127, // 101: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	130, // 102: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	15,  // 103: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	139, // 104: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	137, // 105: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	138, // 106: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	174, // 107: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	12,  // 108: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	144, // 109: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	156, // 110: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	127, // 111: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	124, // 112: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	31,  // 113: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	59,  // 114: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	61,  // 115: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	165, // 116: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	163, // 117: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	156, // 118: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	156, // 119: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	149, // 120: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	156, // 121: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	147, // 122: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	146, // 123: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	175, // 124: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	148, // 125: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	60,  // 126: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	60,  // 127: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	156, // 128: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	156, // 129: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	155, // 130: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	152, // 131: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	150, // 132: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	13,  // 133: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	154, // 134: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	154, // 135: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	154, // 136: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	156, // 137: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	164, // 138: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	159, // 139: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	157, // 140: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	156, // 141: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	155, // 142: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	153, // 143: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	157, // 144: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	156, // 145: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	151, // 146: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	68,  // 147: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	160, // 148: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	156, // 149: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	71,  // 150: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	69,  // 151: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	108, // 152: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	162, // 153: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	161, // 154: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	60,  // 155: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	60,  // 156: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	168, // 157: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	176, // 158: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	15,  // 159: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	176, // 160: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	176, // 161: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	178, // 162: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	14,  // 163: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	16,  // 164: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	39,  // 165: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	41,  // 166: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	44,  // 167: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	17,  // 168: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	19,  // 169: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	46,  // 170: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	24,  // 171: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	28,  // 172: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	34,  // 173: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	35,  // 174: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	37,  // 175: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	112, // 176: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	114, // 177: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	32,  // 178: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	26,  // 179: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	49,  // 180: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	62,  // 181: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	64,  // 182: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	66,  // 183: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	73,  // 184: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	77,  // 185: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	70,  // 186: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	109, // 187: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	79,  // 188: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	81,  // 189: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	83,  // 190: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	68,  // 191: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	145, // 192: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	21,  // 193: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	52,  // 194: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	54,  // 195: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	116, // 196: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	166, // 197: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	75,  // 198: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	85,  // 199: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	91,  // 200: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	93,  // 201: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	96,  // 202: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	105, // 203: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	128, // 204: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	131, // 205: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	133, // 206: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	135, // 207: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	20,  // 208: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	40,  // 209: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	43,  // 210: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	45,  // 211: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	20,  // 212: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	20,  // 213: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	47,  // 214: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	25,  // 215: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	29,  // 216: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	20,  // 217: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	36,  // 218: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	20,  // 219: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	20,  // 220: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	115, // 221: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	33,  // 222: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	27,  // 223: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	50,  // 224: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	63,  // 225: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	65,  // 226: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	67,  // 227: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	74,  // 228: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	78,  // 229: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	72,  // 230: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	110, // 231: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	80,  // 232: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	82,  // 233: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	84,  // 234: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	69,  // 235: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	158, // 236: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	22,  // 237: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	53,  // 238: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	55,  // 239: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	117, // 240: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	167, // 241: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	76,  // 242: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	86,  // 243: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	92,  // 244: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	94,  // 245: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	97,  // 246: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	106, // 247: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	129, // 248: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	132, // 249: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	134, // 250: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	136, // 251: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	208, // [208:252] is the sub-list for method output_type
+	164, // [164:208] is the sub-list for method input_type
+	163, // [163:164] is the sub-list for extension type_name
+	162, // [162:163] is the sub-list for extension extendee
+	0,   // [0:162] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -14703,8 +15152,8 @@ func file_agent_api_v1_syncagent_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      13,
-			NumMessages:   159,
+			NumEnums:      14,
+			NumMessages:   162,
 			NumExtensions: 1,
 			NumServices:   10,
 		},
