@@ -232,7 +232,6 @@ func (w *world) wantStatus(h *simHost, state, part string) {
 
 func TestG14_HostThatProvesNothingLetsNoBadFileThrough(t *testing.T) {
 	withHosts(t, func(w *world) {
-		first := w.hosts[0].hostKind
 		for _, h := range w.hosts[1:] {
 			h.hostKind = hostKind{check: true}
 		}
@@ -245,10 +244,28 @@ func TestG14_HostThatProvesNothingLetsNoBadFileThrough(t *testing.T) {
 		for _, h := range w.hosts[2:] {
 			w.wantStatus(h, good, w.hosts[1].name+" stopped it")
 		}
-		if first.blind {
-			w.wantStatus(w.hosts[0], w.state(), "the check saw the old files")
+	}, hostKind{push: true}, hostKind{lenient: true, service: true})
+}
+
+func TestG14_HostWithoutAViewStopsABadChange(t *testing.T) {
+	withHosts(t, func(w *world) {
+		for _, h := range w.hosts[1:] {
+			h.hostKind = hostKind{check: true}
 		}
-	}, hostKind{push: true}, hostKind{blind: true, service: true})
+		w.bootAllButLast()
+		good := w.state()
+		w.publish("bad")
+		time.Sleep(simSettle)
+		w.wantStatus(w.hosts[0], good, "the check refused it")
+		for _, h := range w.hosts[1:3] {
+			w.wantStatus(h, good, w.hosts[0].name+" stopped it")
+		}
+		w.publish("good")
+		time.Sleep(simSettle)
+		for _, h := range w.hosts[:3] {
+			w.wantStatus(h, w.state(), "")
+		}
+	}, hostKind{viewless: true, check: true}, hostKind{viewless: true, check: true, swap: true, service: true})
 }
 
 func (w *world) restartAll() {

@@ -208,7 +208,7 @@ func (w *world) reboot() string {
 	name := "a reboot, which wipes"
 	for _, h := range w.started() {
 		h.stop()
-		if w.dice.IntN(3) > 0 && !h.both && !h.push && !h.blind { // a blind host may have bad files of its own to return to
+		if w.dice.IntN(3) > 0 && !h.both && !h.push {
 			w.must(os.RemoveAll(h.out()))
 			h.wiped, name = true, name+" "+h.name
 		}

@@ -36,7 +36,7 @@ type hostKind struct {
 	template, both, swap bool
 	check, rollback      bool
 	probe                bool // its on_change accepts everything, as a reload does a site that answers 500
-	blind                bool // its check cannot see changes, and its on_change accepts everything
+	viewless             bool // its check has no private view, and reads the live files
 	lenient              bool // its on_change accepts everything, as a later release of a service may
 	push                 bool // it publishes the file built
 	idle                 bool // it has neither waves nor commands, so it tries nothing
@@ -46,7 +46,7 @@ type hostKind struct {
 }
 
 // judges reports whether the commands of the host can refuse a change.
-func (k hostKind) judges() bool { return !k.idle && !k.blind && !k.push }
+func (k hostKind) judges() bool { return !k.idle && !k.push }
 
 // simHost is the part of an agent that keeps files, with its service if it has one.
 type simHost struct {
@@ -95,8 +95,8 @@ crt="${s#*crt=}"; key="${s#* key=}"; case "$s" in *bad*) exit 1;; esac; [ "${crt
 // simAccepts is simCommand for a command that never fails.
 const simAccepts = "(" + simCommand + "); true"
 
-// simBlind is a check that says what the launcher of a sandbox says where no mounts are allowed, if it is started in one.
-const simBlind = `case "$(printenv SYNCAGENT_"STAGED")" in */files) printf 'view of a check\nno mounts'; exit 125;; esac`
+// simNoView is a check that says what the launcher of a sandbox says where no mounts are allowed, if it is started in one.
+const simNoView = `case "$(printenv SYNCAGENT_"STAGED")" in */files) printf 'view of a check\nno mounts'; exit 125;; esac`
 
 // configure writes the settings of the host, and returns them as the agent reads them.
 func (h *simHost) configure() *config.Config {
@@ -125,8 +125,6 @@ func (h *simHost) configure() *config.Config {
 		keeper["waves"], keeper["hold"], keeper["rollback"] = []string{"1", "all"}, cmp.Or(h.hold, "2s"), h.rollback
 	}
 	switch {
-	case h.blind:
-		keeper["on_change"], keeper["check"] = command(simAccepts, "ran"), []string{"/bin/sh", "-c", simBlind}
 	case h.lenient:
 		keeper["on_change"] = command(simAccepts, "ran")
 	case h.probe:
@@ -137,7 +135,9 @@ func (h *simHost) configure() *config.Config {
 	if h.slow {
 		keeper["debounce"] = map[string]string{"min": "5s", "max": "10m"}
 	}
-	if h.check {
+	if h.viewless {
+		keeper["check"] = command(simNoView+"; "+simCommand, "checked")
+	} else if h.check {
 		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}
 	}
 	for _, adjust := range h.adjust {

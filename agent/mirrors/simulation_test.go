@@ -156,7 +156,7 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 		kind := hostKind{template: one(4), both: one(5), swap: one(3), check: one(2), rollback: one(2), probe: one(3), service: one(2) != v.exchanged}
 		kind.both, kind.second = kind.both && !kind.template, one(3)
 		if n == 0 {
-			kind = []hostKind{kind, {idle: true}, {push: true}, {push: true}, {blind: true}}[dice.IntN(5)]
+			kind = []hostKind{kind, {idle: true}, {push: true}, {push: true}, {viewless: true, check: true}}[dice.IntN(5)]
 			kind.service = one(2) != v.exchanged
 		}
 		kinds = append(kinds, kind)

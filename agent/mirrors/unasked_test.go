@@ -100,7 +100,7 @@ func unaskedCases() []unaskedCase {
 			name: "check_in_place judges no undo", before: whileOff(setting("check_in_place", true)), works: "! is check || " + needsEdit, event: edit,
 			want: unaskedResult{has: all, spared: "check"},
 		}, {
-			name: "nor does a check without a view", before: whileOff(setting("check", []string{"/bin/sh", "-c", simBlind})), event: edit,
+			name: "nor does a check without a view", before: whileOff(setting("check", []string{"/bin/sh", "-c", simNoView})), event: edit,
 			want: unaskedResult{has: all},
 		}, {
 			name: "a refill is forced", works: "false", event: reboot,

@@ -67,6 +67,7 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	}
 	removals := p.Removals()
 	err = a.endStep(apply(ctx, p))
+	a.checker.stepEnded()
 	a.logForced(removals)
 	a.keeper.conclude(err == nil)
 	a.loader.stepEnded()
@@ -154,6 +155,9 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
 	err = a.vet(ctx, p, files)
+	if errors.Is(err, errCheckInPlace) { // files are staged in another way for a trial
+		return a.applyAllOrNothing(ctx, p)
+	}
 	if errors.Is(err, errBadName) {
 		return a.applyRest(ctx, p)
 	}
@@ -269,7 +273,10 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 	if err := a.restorer.takeBack(now.Undo); err != nil {
 		return err
 	}
-	return a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...))
+	if err := a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...)); err != nil {
+		return err
+	}
+	return a.pruner.prune(ctx) // the directories of the refused files
 }
 
 // completeGeneration links the unchanged files into the staging directory, if that is the next generation.

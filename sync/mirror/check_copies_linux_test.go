@@ -101,7 +101,7 @@ func TestCheckedChangeWaitsForInodesInTheStateDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.src.write(put("/p/a", "bad"))
-	eventually(t, "a verdict", func() bool { return m.Status().LastError != "" || m.Status().Unchecked != "" })
+	eventually(t, "a verdict", func() bool { return m.Status().LastError != "" })
 	if text, _ := os.ReadFile(b.path("a")); string(text) != "good" || !strings.Contains(m.Status().LastError, "df -i") {
 		t.Fatalf("%q, %+v", text, m.Status())
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"syncagent/sync/mirror/internal/sandbox"
@@ -19,7 +18,7 @@ func skipWithoutView(t *testing.T, m *Mirror) {
 	if notes := m.Status().Notes; len(notes) > 0 {
 		t.Skip(notes)
 	}
-	// A single run falls back to a check in place, without a note.
+	// A mirror falls back to a check in place, without a note.
 	args := []string{"--mount", "true"}
 	if os.Geteuid() != 0 {
 		args = append([]string{"--map-root-user"}, args...)
@@ -167,42 +166,6 @@ func withoutSandbox(m *Mirror) {
 			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "no room"), Err: errors.New("exit status 125")}
 		}
 		return run(ctx, c, stdin, env)
-	}
-}
-
-func TestBlindCheckHasNotPassed(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	b.opt.Check = []string{"true"}
-	unchecked := func(sandboxWorks bool) bool {
-		t.Helper()
-		m := b.mirror()
-		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result { return trigger.Result{} }
-		if !sandboxWorks {
-			withoutSandbox(m)
-		}
-		defer b.start(m)()
-		eventually(t, "the first pass", func() bool { return m.Status().State == StateOK })
-		s := m.Status()
-		p, _ := m.Progress("/p/a")
-		if p.Unchecked != (strings.Contains(s.Unchecked, "no room") && strings.Contains(s.Unchecked, "check_in_place") && len(s.Notes) == 1) {
-			t.Errorf("%+v, %+v", p, s)
-		}
-		return p.Unchecked
-	}
-	b.src.write(put("/p/a", "1"))
-	if !unchecked(false) || !unchecked(true) {
-		t.Error("the check counts as passed, at once or after a restart")
-	}
-	b.src.write(put("/p/a", "2"))
-	if unchecked(true) {
-		t.Error("a check that saw the files does not count")
-	}
-	b.src.write(put("/p/a", "3"))
-	unchecked(false)
-	b.opt.CheckInPlace = true
-	if unchecked(false) {
-		t.Error("the setting that the alarm names does not end it")
 	}
 }
 

@@ -24,31 +24,30 @@ type proposal struct {
 }
 
 // runOn runs the check on a proposal. The staged files get their real names on disk only if the check cannot do without.
-// Blind is that of check.Job.Staged.
-func (c *checker) runOn(ctx context.Context, next proposal, neverBlind bool) (r trigger.Result, blind string, err error) {
+// NoView is the error of check.Job.Staged.
+func (c *checker) runOn(ctx context.Context, next proposal) (r trigger.Result, noView, err error) {
 	if err := c.dir.top.MakeDirs(layout.NextDir); err != nil {
-		return r, "", err
+		return r, nil, err
 	}
 	view, err := c.view(next)
 	if err != nil {
-		return r, "", err
+		return r, nil, err
 	}
 	job := c.commands.job(c.o.Check, plan.Paths(next.plan.Changes()))
-	job.NeverBlind = neverBlind
 	job.Runner = c.withPresentTimes(job.Runner, next.files)
 	if !c.o.swaps() {
 		r, need := job.Private(ctx, c.withTemps(view, next.files))
 		if need == check.NeedsNothing {
-			return r, "", nil
+			return r, nil, nil
 		}
 		copied, err := c.nameAll(next, need)
 		if err != nil {
-			return r, "", err
+			return r, nil, err
 		}
 		view.ReadOnly = need == check.NeedsCopies && !copied
 	}
-	r, blind = job.Staged(ctx, view)
-	return r, blind, nil
+	r, noView = job.Staged(ctx, view)
+	return r, noView, nil
 }
 
 // withPresentTimes returns a runner during whose runs staged files have the present time. Make skips a file that is older than its

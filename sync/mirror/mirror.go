@@ -238,7 +238,7 @@ type Status struct {
 	LastOutput  string    // of the check or trial that refused a change, up to an hour ago; the last 1,000 bytes
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
-	Unchecked   string    // why the check could not see the files that it last judged; empty: it could
+	Unchecked   string    // why an earlier release has put the present files in place without their check; empty: it has not
 	Omitted     string    // why the command has left out a part of its work, although it succeeded; only a caller can know and set that
 	Stopped     []string  // the paths of the values with a TTL that this mirror has refused or holds back, sorted; nobody changes it
 	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits

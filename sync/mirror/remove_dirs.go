@@ -91,10 +91,9 @@ func (pr *pruner) neededDirs(ctx context.Context, emptied []string) []string {
 		all[n].Path = d
 	}
 	var try dryRun = func(ctx context.Context, gone []plan.Item) (trigger.Result, bool) {
-		defer pr.placer.clearNext()
-		return pr.checker.ask(ctx, proposal{goneDirs: plan.Paths(gone), emptyDirs: plan.Paths(withoutItems(all, gone))})
+		return pr.checkWithout(ctx, plan.Paths(gone), plan.Paths(withoutItems(all, gone))), true
 	}
-	if r, seen := try(ctx, all); !seen || r.Err == nil || !try.passes(ctx, nil) {
+	if try.passes(ctx, all) || !try.passes(ctx, nil) {
 		return nil
 	}
 	if len(emptied) == 1 {
@@ -106,4 +105,18 @@ func (pr *pruner) neededDirs(ctx context.Context, emptied []string) []string {
 	}
 	search.addHalves(all)
 	return plan.Paths(withoutItems(all, search.good))
+}
+
+// checkWithout runs the check as if some empty directories were gone, and others had stayed. Without a view they do go for that time.
+func (pr *pruner) checkWithout(ctx context.Context, gone, stay []string) trigger.Result {
+	r, seen := pr.checker.ask(ctx, proposal{goneDirs: gone, emptyDirs: stay})
+	pr.placer.clearNext()
+	if seen {
+		return r
+	}
+	err := pr.dir.files().WithoutDirs(gone, func() { r = pr.checker.askInPlace(ctx, nil) })
+	if err != nil {
+		pr.o.Log.Warn("an empty directory cannot be made again after a check without it", "dir", pr.o.Dir, "error", err)
+	}
+	return r
 }

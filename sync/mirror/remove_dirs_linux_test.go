@@ -18,7 +18,7 @@ func TestEmptiedDirectoryStaysIfTheCheckNeedsIt(t *testing.T) {
 		"by the variable":  {check: `test -d "$SYNCAGENT_STAGED/f"`, want: ". ./f\n"},
 		"fails either way": {check: "test -e f/x", want: ".\n"},
 		"in place":         {check: "test -d f", inPlace: true, want: ".\n"},
-		"without a view":   {check: "test -d f", noView: true, want: ".\n"},
+		"without a view":   {check: "test -d f", noView: true, want: ". ./f\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -325,7 +325,7 @@ type Progress struct {
 	Unmanaged bool
 	// Trial reports whether the change that brought it may still be rolled back.
 	Trial bool
-	// Unchecked reports whether the check has not passed the files, because it could not see them.
+	// Unchecked reports whether the check has not passed the files, because an earlier release could not show them to it.
 	Unchecked bool
 	// Due names the triggers of which no run has seen the path's last change.
 	Due []string
@@ -388,7 +388,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if p.Kind == progress.FaultNoRoom {
 		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
 	} else if p.Fault != "" {
-		p.Next = verdictOnAbsent(j.Summary().Verdict, p.Unchecked)
+		p.Next = verdictOnAbsent(j.Summary().Verdict)
 	}
 	p = m.WithAside(path, p)
 	if b, _ := j.Base(rel); b.MadeOf != "" {

@@ -83,16 +83,14 @@ func (m *Mirror) WithVerdictOn(path string, p Progress) Progress {
 // every text with other backends. Why is the fault to report.
 func (m *Mirror) WithRefusalOf(path string, v record.Version, why string, p Progress) Progress {
 	if r, refused := m.gate.RefusalOf(path, v); refused && p.Fault == "" {
-		p.Fault, p.Kind, p.Next = why, progress.FaultLocal, verdictOnAbsent(r.Verdict(), p.Unchecked)
+		p.Fault, p.Kind, p.Next = why, progress.FaultLocal, verdictOnAbsent(r.Verdict())
 	}
 	return p
 }
 
 // verdictOnAbsent returns the verdict on a version that a fault keeps out of its file, given that on the last change that was tried.
-func verdictOnAbsent(tried progress.Verdict, blind bool) progress.Verdict {
-	unwritten := tried.Result == progress.ResultUnknown
-	sawOldFiles := blind && tried.Result == progress.ResultRefused && tried.Failure == progress.FailureCheck
-	if unwritten || sawOldFiles {
+func verdictOnAbsent(tried progress.Verdict) progress.Verdict {
+	if tried.Result == progress.ResultUnknown { // the file could not be written
 		return progress.Verdict{Result: progress.ResultUnjudged}
 	}
 	return tried

@@ -41,7 +41,6 @@ type Job struct {
 	Prefix, Dir string   // of the mirror
 	Paths       []string // that change, as the store names them
 	Runner      Runner
-	NeverBlind  bool         // Staged does not run a check that would see the old files
 	Work        *stall.Timer // of the mirror; may be nil
 }
 
@@ -149,36 +148,32 @@ func (j *Job) inView(ctx context.Context, view sandbox.Spec) (trigger.Result, er
 }
 
 // Staged runs a check for a change whose whole state is in view.Next. The check sees the new files under their real names, unless it
-// compares them with the old ones. Where they cannot be shown, it runs on the old files. Blind then says why, unless the check
-// looks for the staged files itself.
-func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, blind string) {
+// compares them with the old ones. Where they cannot be shown, only a check runs that looks for the staged files itself. For any
+// other, the error says why there is no view.
+func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, err error) {
 	staged, texts := view.Dir+"/"+view.Next, j.Command.Texts(maxScript)
 	stage := watchStage(view)
 	defer stage.close()
 	if slices.ContainsFunc(texts, j.compares) {
-		return stage.advise(j.On(ctx, staged)), ""
+		return stage.advise(j.On(ctx, staged)), nil
 	}
 	looks := slices.ContainsFunc(texts, namesStaged)
 	if looks { // it gets the real path, which it may pass to anybody
 		view.Outside = ""
 	}
-	err := errSudo
+	err = errSudo
 	if !needsSudo(texts) {
 		r, err = j.inIntactView(ctx, view)
 	}
 	switch {
 	case err == nil && looks:
-		return stage.advise(r), ""
+		return stage.advise(r), nil
 	case err == nil:
-		return r, ""
+		return r, nil
 	case looks:
-		return stage.advise(j.On(ctx, staged)), ""
-	case j.NeverBlind:
-		return trigger.Result{}, err.Error()
-	case errors.Is(err, sandbox.ErrNoRoom): // no limit of the host: a retry will have its view
-		return trigger.Result{Exit: -1, Err: err}, ""
+		return stage.advise(j.On(ctx, staged)), nil
 	}
-	return j.On(ctx, staged), err.Error()
+	return trigger.Result{}, err
 }
 
 // errSudo: a user namespace maps no user to root.

@@ -39,7 +39,7 @@ func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
 		}
 		return path
 	}
-	for command, wantBlind := range map[string]bool{
+	for command, needsView := range map[string]bool{
 		"nginx -t":                                                      true,
 		"nginx -t -p $SYNCAGENT_STAGED":                                 false,
 		file("script", "#!/bin/sh\n", 0o700):                            false,
@@ -55,9 +55,9 @@ func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
 			}
 			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "denied"), Err: errors.New("exit status 125")}
 		}
-		r, blind := j.Staged(t.Context(), sandbox.Spec{Dir: dir, Next: "next"})
-		if r.Err != nil || (blind == "denied") != wantBlind {
-			t.Errorf("%s: error %v, blind: %q", command, r.Err, blind)
+		r, noView := j.Staged(t.Context(), sandbox.Spec{Dir: dir, Next: "next"})
+		if r.Err != nil || (noView != nil) != needsView {
+			t.Errorf("%s: error %v, of the view: %v", command, r.Err, noView)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (j *Job) inIntactView(ctx context.Context, view sandbox.Spec) (trigger.Resu
 		return r, err
 	case second != "":
 		return refuseReplaced(view, second), nil
-	case err != nil && hadView: // the change must not go live unchecked, as it would on a host without views
+	case err != nil && hadView: // this host has views, so the change need not be live for its check
 		return refuseReplaced(view, first), nil //nolint:nilerr // the retry meets the error again if it lasts
 	}
 	return r, err

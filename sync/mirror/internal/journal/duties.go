@@ -12,7 +12,7 @@ import (
 // This file has the part of the state that decides what a mirror does next, so that a restart changes no decision: what commands
 // gave up on, and the last good state.
 
-// Blind says that a check could not see the change that it judged. The zero value means that it could.
+// Blind says that a release up to 0.7.0 has put files in place that their check could not see. The zero value means that it has not.
 type Blind struct {
 	Check string `json:"check,omitempty"` // digest of its settings
 	Why   string `json:"why,omitempty"`

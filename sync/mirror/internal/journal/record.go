@@ -32,7 +32,7 @@ type Record struct {
 
 	Refused *absent            `json:"refused,omitempty"` // when it changes
 	Stop    *Stop              `json:"stop,omitempty"`    // when it changes
-	Blind   *Blind             `json:"blind,omitempty"`   // when the check starts or ceases to see new files
+	Blind   *Blind             `json:"blind,omitempty"`   // only earlier releases write any but the zero value
 	Fill    *Fill              `json:"fill,omitempty"`    // before and after the first fill
 	GaveUp  map[string]Failure `json:"gave_up,omitempty"` // rewritten journal: by trigger
 	Good    []goodFile         `json:"good,omitempty"`    // rewritten journal: where the last good state differs from the bases

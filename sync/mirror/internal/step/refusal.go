@@ -110,6 +110,13 @@ func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
 	return all.RefusedPart, all.RefusedPart.State == state
 }
 
+// Repeats reports whether the step that is under way may be a retry. The journal does not name the refused states of all values that
+// are set aside.
+func (s *Stepper) Repeats() bool {
+	_, refused := s.recordedRefusal(s.step)
+	return refused || s.step.aside
+}
+
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
 func (s *Stepper) refusalOf(st step) string {
 	r, refused := s.recordedRefusal(st)

@@ -185,6 +185,37 @@ func (t *Tree) MakeDirs(dir string) error {
 	return t.MakeDir(dir)
 }
 
+// WithoutDirs removes those of some directories that are empty, calls fn, and makes them again with their modes and owners.
+func (t *Tree) WithoutDirs(dirs []string, fn func()) (err error) {
+	removed := map[string]plan.Attrs{}
+	for _, dir := range slices.Backward(slices.Sorted(slices.Values(dirs))) { // children first
+		info, missing := t.Lstat(dir)
+		if missing != nil || !info.IsDir() {
+			continue
+		}
+		gone, _ := t.RemoveDir(dir) // its real removal reports the error
+		if gone {
+			removed[dir] = attrsOf(info)
+		}
+	}
+	fn()
+	for _, dir := range slices.Sorted(maps.Keys(removed)) {
+		err = errors.Join(err, t.makeDirWith(dir, removed[dir]))
+	}
+	return err
+}
+
+func (t *Tree) makeDirWith(dir string, attrs plan.Attrs) error {
+	if err := t.MakeDir(dir); err != nil {
+		return err
+	}
+	made, err := t.Open(dir)
+	if err != nil {
+		return err
+	}
+	return made.SetAttrs(int(attrs.UID), int(attrs.GID), attrs.Mode)
+}
+
 // RemoveDir removes a directory if it is empty, and reports whether it is gone now.
 func (t *Tree) RemoveDir(dir string) (gone bool, err error) {
 	info, err := t.Lstat(dir)

@@ -1,0 +1,232 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/internal/bubble"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/trigger"
+)
+
+// viewBench is a running mirror in virtual time, on a host that may lack private views. Its check refuses a live file a with "bad".
+type viewBench struct {
+	*bench
+	m    *Mirror
+	stop func()
+
+	mu      sync.Mutex
+	hasView bool
+	runs    []string // "view", or the command and the live file a
+}
+
+// withoutViews runs a test on such a host, whose mirror has put "good" into the file a.
+func withoutViews(t *testing.T, set func(*Options), test func(*viewBench)) {
+	t.Helper()
+	bubble.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must lie in the past
+		b := &viewBench{bench: newBench(t), stop: func() {}}
+		b.opt.NoWatch, b.opt.Check = true, []string{"check"}
+		set(&b.opt)
+		b.src.write(put("/p/a", "good"))
+		b.restart()
+		b.took(time.Second)
+		test(b)
+	})
+}
+
+func (b *viewBench) restart() {
+	b.stop()
+	b.m = b.mirror()
+	b.m.run = b.command
+	b.stop = b.start(b.m)
+}
+
+func (b *viewBench) command(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(c.Via) > 0 && !b.hasView {
+		return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "no overlays"), Err: errors.New("exit status 125")}
+	}
+	if len(c.Via) > 0 {
+		b.runs = append(b.runs, "view")
+		return trigger.Result{}
+	}
+	live, _ := os.ReadFile(b.path("a"))
+	b.runs = append(b.runs, c.Args[0]+" "+string(live))
+	if strings.Contains(string(live), "bad") {
+		return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
+	}
+	return trigger.Result{}
+}
+
+// took lets time pass, and returns the runs since its last call.
+func (b *viewBench) took(d time.Duration) []string {
+	time.Sleep(d)
+	synctest.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	runs := b.runs
+	b.runs = nil
+	return runs
+}
+
+// expectRuns compares the runs of the next two seconds.
+func (b *viewBench) expectRuns(want ...string) {
+	b.t.Helper()
+	if got := b.took(2 * time.Second); !slices.Equal(got, want) {
+		b.t.Errorf("ran %q, want %q", got, want)
+	}
+}
+
+// expectRefusal requires the verdict that stops the waves.
+func (b *viewBench) expectRefusal() {
+	b.t.Helper()
+	p, _ := b.m.Progress("/p/a")
+	if p.Next.Result != progress.ResultRefused || p.Next.Failure != progress.FailureCheck {
+		b.t.Errorf("the check has not refused the change: %+v", p)
+	}
+}
+
+func noSettings(*Options) {}
+
+func TestChangeWithoutAViewIsCheckedInPlace(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		withoutViews(t, func(o *Options) { o.Swap, o.Trial = swap, []string{"load"} }, func(b *viewBench) {
+			b.src.write(put("/p/a", "bad"))
+			b.expectRuns("check bad")
+			b.expectRefusal()
+			if live, _ := os.ReadFile(b.path("a")); string(live) != "good" {
+				b.t.Errorf("swap %s: the file has %q", swap, live)
+			}
+			b.src.write(put("/p/a", "better"))
+			b.expectRuns("check better", "load better")
+			p, _ := b.m.Progress("/p/a")
+			if p.Unchecked || p.Verdict.Result != progress.ResultPassed {
+				b.t.Errorf("swap %s: the check does not count: %+v", swap, p)
+			}
+		})
+	}
+}
+
+func TestRefusalInPlaceLeavesNoFileOrDirectory(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.src.write(put("/p/a", "bad"), put("/p/new/dir/b", "1"))
+		b.took(time.Second / 2)
+		b.expect(map[string]string{"a": "good"})
+	})
+}
+
+func TestRefusalWithoutAViewIsRetriedOnceAMinute(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.src.write(put("/p/a", "bad"))
+		b.expectRuns("check bad")
+		for minute := range 5 {
+			b.src.write(put("/p/backend", "1").until(time.Now().Add(time.Hour))) // it is no repair
+			runs := slices.DeleteFunc(b.took(time.Minute), func(run string) bool { return run != "check bad" })
+			if len(runs) != 1 {
+				b.t.Errorf("minute %d: the refused file was live %d times", minute, len(runs))
+			}
+			b.expectRefusal()
+		}
+	})
+}
+
+func TestCheckInPlaceIsRetriedSooner(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, func(o *Options) { o.CheckInPlace = true }, func(b *viewBench) {
+		b.src.write(put("/p/a", "bad"))
+		if runs := b.took(time.Minute); len(runs) < 6 {
+			b.t.Errorf("the first minute has only the runs %q", runs)
+		}
+	})
+}
+
+func TestNextChangeGetsItsViewAgain(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.mu.Lock()
+		b.hasView = true
+		b.mu.Unlock()
+		b.src.write(put("/p/a", "better"))
+		b.expectRuns("view")
+	})
+}
+
+func TestCheckOfStagedFilesNeedsNoView(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, func(o *Options) { o.Check = []string{"check", "$SYNCAGENT_STAGED"} }, func(b *viewBench) {
+		b.src.write(put("/p/a", "better"))
+		b.expectRuns("check good")
+	})
+}
+
+// leaveUnchecked restarts the mirror with the record of 0.7.0 for a check that could not see the files.
+func (b *viewBench) leaveUnchecked() {
+	b.t.Helper()
+	b.stop()
+	j := openTestJournal(b.t, b.m.journalPath)
+	must(b.t, j.Append(journal.Record{Blind: &journal.Blind{Check: b.m.o.digestCheck(), Why: "no overlays"}}), j.Close())
+	b.restart()
+	b.took(time.Second)
+	if p, _ := b.m.Progress("/p/a"); !p.Unchecked || !strings.Contains(b.m.Status().Unchecked, "no overlays") {
+		b.t.Errorf("the files count as tested: %+v, %+v", p, b.m.Status())
+	}
+}
+
+func TestUncheckedFilesOfAnEarlierReleaseCountAsUntested(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.leaveUnchecked()
+		b.opt.CheckInPlace = true
+		b.restart()
+		b.took(time.Second)
+		if why := b.m.Status().Unchecked; why != "" {
+			b.t.Errorf("another check does not end it: %s", why)
+		}
+	})
+}
+
+func TestChangesOfUncheckedFilesAreJudged(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.leaveUnchecked()
+		b.src.write(put("/p/a", "bad"))
+		b.expectRuns("check bad")
+		b.expectRefusal()
+		b.src.write(put("/p/a", "better"))
+		b.expectRuns("check better")
+		if p, _ := b.m.Progress("/p/a"); p.Unchecked || p.Verdict.Result != progress.ResultPassed {
+			b.t.Errorf("the files still count as untested: %+v", p)
+		}
+	})
+}
+
+func TestDirectoryThatTheCheckNeedsStaysWithoutAView(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/needed/a", "1"), put("/p/other/a", "1"), put("/p/b", "1"))
+	b.mustOnce()
+	must(t, os.Chmod(b.path("needed"), 0o750))
+	b.opt.Check = shell("test -d '" + b.path("needed") + "'")
+	b.src.write(del("/p/needed/a"), del("/p/other/a"), put("/p/c", "1"))
+	m := b.mirror()
+	withoutSandbox(m)
+	must(t, m.Once(t.Context()))
+	b.expect(map[string]string{"b": "1", "c": "1", "needed/": ""})
+	if info, err := os.Stat(b.path("needed")); err != nil || info.Mode().Perm() != 0o750 {
+		t.Errorf("the directory has lost its mode: %v, %v", info, err)
+	}
+}
