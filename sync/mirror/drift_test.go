@@ -31,7 +31,7 @@ func TestUndoneEditIsLogged(t *testing.T) {
 				t.Errorf("%d lines for %s in:\n%s", got, name, &log)
 			}
 		}
-		if strings.Contains(log.String(), "secret") {
+		if strings.Contains(log.String(), "a secret") {
 			t.Error(&log)
 		}
 	}

@@ -17,6 +17,8 @@ type ledger struct {
 	site
 	rewrites rewrites
 
+	madePrivate map[string]formerMode // by path; nil: not loaded yet
+
 	changes   []trigger.Change // in place, triggers not notified yet
 	withholds bool             // files move for a check in place, and no trigger may learn of it
 	withheld  []trigger.Change // those files
@@ -75,6 +77,7 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 	}
 	l.saveLeases()
 	l.noteUndone(edited)
+	l.notePrivate(files)
 	l.changes = append(l.changes, changes...)
 	return nil
 }

@@ -63,6 +63,8 @@ type staged struct {
 	temp string // its path until then; empty: the same file was found in place
 	base plan.Base
 	seen bool // the triggers have seen the content
+
+	oldMode fs.FileMode // of the file that it replaces; 0: there is none
 }
 
 // inPlaceAs is a file that is at its path already, for an outcome.
@@ -296,7 +298,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 		pl.setModTime(i)
 		return staged{item: i, base: b}, pl.dir.top.Discard(temp)
 	}
-	file := staged{item: i, temp: temp, base: b}
+	file := staged{item: i, temp: temp, base: b, oldMode: next.old.Mode}
 	pl.makeNewer(file)
 	pool.Sync(i.Path, f)
 	return file, nil

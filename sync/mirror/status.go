@@ -270,6 +270,7 @@ func (s *session) notes() (notes []string) {
 	}
 	notes = append(notes, s.hazards.notes()...)
 	notes = append(notes, s.inheritedNotes()...)
+	notes = append(notes, s.ledger.privateNotes()...)
 	if s.rootless {
 		notes = append(notes, noteRootless)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/internal/filemode"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/safepath"
 	"syncagent/internal/writing"
@@ -91,6 +92,10 @@ func (r *run) getenv(name string) (string, bool, error) {
 // file returns the content of a file of this host.
 func (r *run) file(name string) (string, error) {
 	f, err := r.useFile(name)
+	name = strings.TrimSpace(name)
+	if filemode.Private(r.used.files[name].mode) {
+		r.used.privateFile = name
+	}
 	return f.text, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 	"syncagent/sync/mirror"
 )
 
@@ -116,6 +117,9 @@ func (r *run) take(v Value) error {
 	if v.Mode != 0 {
 		r.mode &= v.Mode
 	}
+	if filemode.Private(v.Mode) {
+		r.used.privateValue = v.Path
+	}
 	r.texts = append(r.texts, readText{v.Path, v.Text})
 	return r.reads(len(v.Text))
 }
@@ -136,6 +140,8 @@ type Used struct {
 	variables map[string]struct{} // those of the environment that are set, and that the template reads or names
 
 	templates [sha256.Size]byte // see addTemplate
+
+	privateValue, privateFile string // the last private ones whose content was read, other than templates; empty: none
 
 	unfinished string // a template among the files that was open for writing; empty: none
 	unsettled  bool   // another one of them was, and had just changed

@@ -1,0 +1,63 @@
+// Package private says why a file that everyone could read becomes private, and how to open it again. Mirrors and commands use the same
+// words for that. It only computes.
+package private
+
+import (
+	"fmt"
+	"io/fs"
+
+	"syncagent/internal/shell"
+)
+
+// Is reports whether a mode keeps other users from reading a file.
+func Is(mode fs.FileMode) bool { return mode&0o004 == 0 }
+
+// Cause names a private input of each kind that a file is made from. The zero value means that all are public.
+type Cause struct {
+	Value    string // a path of the store
+	File     string // of this host, which a template reads
+	Template string // a file of this host
+}
+
+// String names the input that is most likely to be a secret.
+func (c Cause) String() string {
+	switch {
+	case c.Value != "":
+		return "the value " + c.Value + " is private"
+	case c.File != "":
+		return "the file " + c.File + ", which the template reads, is private"
+	case c.Template != "":
+		return "the template " + c.Template + " is private"
+	}
+	return "one of its inputs was private"
+}
+
+// Change is the loss of other users' permission to read a file.
+type Change struct {
+	Path     string // of the file
+	From, To fs.FileMode
+	Cause    Cause
+	Rendered bool // the file of a template keeps its mode when the cause is gone
+}
+
+// String returns the note for the operator.
+func (c Change) String() string {
+	return fmt.Sprintf("%s changes from mode %04o to %04o, so other users cannot read it: %s. %s", c.Path, c.From, c.To, c.Cause, c.remedy())
+}
+
+func (c Change) remedy() string {
+	reopen := fmt.Sprintf("`chmod %04o %s`", c.From, shell.Quote(c.Path))
+	const open = "If that holds no secret, run `chmod a+r %s`, and some seconds later %s"
+	switch {
+	case !c.Rendered:
+		return fmt.Sprintf("If that is no secret, put it again with --mode %04o", c.From)
+	case c.Cause.Value != "":
+		return "If that is no secret, put it again with --mode default, and then run " + reopen
+	case c.Cause.File != "":
+		return fmt.Sprintf(open, shell.Quote(c.Cause.File), reopen)
+	case c.Cause.Template != "":
+		return fmt.Sprintf(open+". --file-mode %04o (file_mode) works too, but would also open private values that the template uses later",
+			shell.Quote(c.Cause.Template), reopen, c.From)
+	}
+	return "To open it again, run " + reopen
+}

@@ -1,0 +1,132 @@
+package mirror
+
+import (
+	"encoding/json"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"syncagent/internal/private"
+	"syncagent/sync/mirror/internal/statedir"
+)
+
+// A strict umask makes templates and imported files private, and the mirror cannot tell that from a choice. So it narrows the mode of
+// a file that everyone could read, and names it in a note. That ends when the file is public again or gone, and otherwise after a
+// month. A private Options.FileMode is a choice, and gets no note.
+
+const (
+	madePrivateFile = ".private" // has ledger.madePrivate; only a note depends on it
+	maxMadePrivate  = 100        // files that are remembered
+)
+
+// formerMode is the mode that a file had until some time.
+type formerMode struct {
+	Mode  fs.FileMode `json:"mode"`
+	Until time.Time   `json:"until"`
+}
+
+// privateExplainer is a Source whose one file has several inputs.
+type privateExplainer interface {
+	PrivateCause() private.Cause
+}
+
+// wantsPrivate reports whether the settings ask for private files.
+func (l *ledger) wantsPrivate() bool {
+	if l.o.renders() {
+		return !l.desired.Files[l.o.File].KeepsMode
+	}
+	return private.Is(l.o.fileMode())
+}
+
+// notePrivate remembers those of the placed files that have become private.
+func (l *ledger) notePrivate(placed []staged) {
+	added := false
+	for _, f := range placed {
+		if f.temp == "" || private.Is(f.oldMode) || !private.Is(f.item.Desired.Mode) || l.wantsPrivate() {
+			continue
+		}
+		l.loadPrivate()
+		if len(l.madePrivate) < maxMadePrivate {
+			l.madePrivate[f.item.Path] = formerMode{Mode: f.oldMode, Until: time.Now()}
+			added = true
+		}
+	}
+	if added {
+		l.savePrivate()
+	}
+}
+
+// loadPrivate reads the files of earlier sessions. Once knows only its own, or a cron job would print the note at every run.
+func (l *ledger) loadPrivate() {
+	if l.madePrivate != nil {
+		return
+	}
+	l.madePrivate = map[string]formerMode{}
+	if l.once {
+		return
+	}
+	var saved map[string]formerMode
+	text, err := l.state.ReadFile(madePrivateFile)
+	if err == nil && json.Unmarshal(text, &saved) == nil {
+		maps.Copy(l.madePrivate, saved)
+	}
+}
+
+// savePrivate ignores errors, after which only the next session has another note.
+func (l *ledger) savePrivate() {
+	if l.once {
+		return
+	}
+	if len(l.madePrivate) == 0 {
+		_ = l.state.RemoveFile(madePrivateFile)
+		return
+	}
+	text, _ := json.Marshal(l.madePrivate) // numbers and times of today always have an encoding
+	_ = l.state.WriteFile(madePrivateFile, text)
+}
+
+// privateNotes returns the note about these files, if any is left.
+func (l *ledger) privateNotes() []string {
+	l.loadPrivate()
+	before := len(l.madePrivate)
+	var left []private.Change
+	for _, path := range slices.Sorted(maps.Keys(l.madePrivate)) {
+		change, lasts := l.privateChange(path)
+		if !lasts {
+			delete(l.madePrivate, path)
+			continue
+		}
+		left = append(left, change)
+		if len(left) == 2 { // the note does not count them
+			break
+		}
+	}
+	if len(l.madePrivate) < before {
+		l.savePrivate()
+	}
+	switch len(left) {
+	case 0:
+		return nil
+	case 1:
+		return []string{left[0].String()}
+	}
+	return []string{left[0].String() + ". The same has happened to other files"}
+}
+
+// privateChange describes what has happened to a file; false if that needs no note any more.
+func (l *ledger) privateChange(path string) (c private.Change, lasts bool) {
+	former := l.madePrivate[path]
+	c = private.Change{Path: filepath.Join(l.o.Dir, path), From: former.Mode, Cause: private.Cause{Value: l.o.absolute(path)}}
+	info, err := os.Stat(c.Path)
+	if err != nil || l.wantsPrivate() || time.Since(former.Until) > statedir.ReplacedFor {
+		return c, false
+	}
+	c.To = info.Mode().Perm()
+	if template, ok := l.src.(privateExplainer); ok {
+		c.Cause, c.Rendered = template.PrivateCause(), true
+	}
+	return c, private.Is(c.To)
+}
