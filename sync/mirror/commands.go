@@ -65,8 +65,9 @@ func (l *commandLog) ranAround(at time.Time) bool {
 // commands starts the check, the trial and the probe.
 type commands struct {
 	site
-	run   func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
-	board *board
+	run      func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
+	board    *board
+	settings *settingsTrial
 	*commandLog
 }
 
@@ -79,6 +80,16 @@ func (c *commands) job(args, paths []string) check.Job {
 	j := check.Job{Command: trigger.Command{Args: args, Timeout: c.o.Timeout}, Prefix: c.o.Prefix, Dir: c.o.Dir, Runner: c.run, Work: c.work}
 	for _, path := range paths {
 		j.Paths = append(j.Paths, c.o.absolute(path))
+	}
+	return j
+}
+
+// probeJob is job for the probe.
+func (c *commands) probeJob(paths []string) check.Job {
+	j := c.job(c.o.Probe, paths)
+	j.Runner = func(ctx context.Context, probe trigger.Command, stdin []byte, env []string) trigger.Result {
+		defer c.settings.commandRuns()()
+		return c.run(ctx, probe, stdin, env)
 	}
 	return j
 }

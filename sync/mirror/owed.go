@@ -128,6 +128,6 @@ func (ld *loader) isDown(ctx context.Context) bool {
 	if ld.failure != "" {
 		return true
 	}
-	job := ld.commands.job(ld.o.Probe, nil)
+	job := ld.commands.probeJob(nil)
 	return len(ld.o.Probe) > 0 && job.Run(ctx).Err != nil
 }

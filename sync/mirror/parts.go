@@ -71,7 +71,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.ledger = &ledger{site: at, rewrites: m.rewrites}
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
-	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}
+	s.commands = &commands{site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
 	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)

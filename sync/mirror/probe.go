@@ -47,7 +47,7 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 		_ = pr.o.Triggers.RunPending(ctx, pr.o.ran(pr.j)) // Loaded finds what failed
 	}
 	r := judge(&check.Probe{
-		Job: pr.commands.job(pr.o.Probe, paths), Hold: pr.o.Hold,
+		Job: pr.commands.probeJob(paths), Hold: pr.o.Hold,
 		Loaded:    func() (bool, error) { return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed) },
 		Overtaken: func() (waits, mayRepair bool) { return pr.overtake(*pr.yields >= maxYields) },
 	}, ctx)

@@ -22,7 +22,7 @@ import (
 //  1. It stops the mirror, and calls Save.
 //  2. It starts a mirror with the new settings. That keeps each file before it first changes it, tests the settings on the files that it
 //     then has, and records a verdict; see settings.go.
-//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits and Restore.
+//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits, Restore and RemoveTrialDirs.
 //  4. It calls DropSavepoint.
 //
 // Only Trial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
@@ -56,6 +56,17 @@ func (d StateDir) Restore() (r Restored, err error) {
 		return err
 	})
 	return r, err
+}
+
+// RemoveTrialDirs is called after Restore, with the state directories of all mirrors that were tried together. It removes the empty
+// directories that these have made, unless a command other than a check has run since: that may have mounted one in a container. It
+// returns the new directories that stay.
+func RemoveTrialDirs(tried []StateDir) (stay []string, err error) {
+	names := make([]string, len(tried))
+	for i, d := range tried {
+		names[i] = string(d)
+	}
+	return savepoint.RemoveDirs(names)
 }
 
 // KeepEdits is called before Restore, which would destroy what somebody has edited during the trial. With inPlace those edits stay, and

@@ -101,14 +101,13 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		s.dir.attach(nil, s.owner.numbers(), m.verified)
 		return s, cursor, nil
 	}
-	if m.o.File == "" && len(s.desired.Files) == 0 { // the names say nothing: the prefix may have a typo
-		if err := m.settings.keepAbsence(); err != nil {
-			return nil, "", err
-		}
-	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	delayed, err := s.delayer.beforeFill(ctx)
 	if err != nil {
+		return nil, "", err
+	}
+	valueless := m.o.File == "" && len(s.desired.Files) == 0 // the names say nothing: the prefix may have a typo
+	if err := m.settings.keepAbsence(valueless); err != nil {
 		return nil, "", err
 	}
 	root, err := m.openRoot(j, use, s.owner.numbers(), delayed)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,11 +26,13 @@ import (
 // settingsAgain is how soon a test of the settings is repeated after a failure, which another service may be about to repair.
 const settingsAgain = time.Second
 
-// settingsTrial is the state of that trial. A nil one does nothing. Only Run uses it.
+// settingsTrial is the state of that trial. A nil one does nothing. Only Run uses it, except for commandRuns.
 type settingsTrial struct {
 	stateDir string
 	root     savepoint.Root
 	triggers *trigger.Runner
+	recorder *savepoint.Recorder
+	log      *slog.Logger
 
 	point  *savepoint.Point // nil: not opened yet
 	record savepoint.Trial
@@ -43,8 +46,25 @@ func (m *Mirror) findSettingsTrial() *settingsTrial {
 	if !savepoint.Exists(m.o.StateDir) {
 		return nil
 	}
-	m.o.Triggers.SkipDelays(true)
-	return &settingsTrial{stateDir: m.o.StateDir, root: savepoint.Root{Dir: m.o.Dir, File: m.o.File}, triggers: m.o.Triggers}
+	t := &settingsTrial{
+		stateDir: m.o.StateDir, root: savepoint.Root{Dir: m.o.Dir, File: m.o.File}, triggers: m.o.Triggers,
+		recorder: &savepoint.Recorder{StateDir: m.o.StateDir}, log: m.o.Log,
+	}
+	t.triggers.SkipDelays(true)
+	t.triggers.OnRun(t.commandRuns)
+	return t
+}
+
+// commandRuns records that a command other than a check runs, until end is called.
+func (t *settingsTrial) commandRuns() (end func()) {
+	if t == nil {
+		return func() {}
+	}
+	if err := t.recorder.CommandBegins(); err != nil {
+		t.log.Warn("cannot record that a command runs: a rollback of the settings may remove a directory that it mounts", "error", err)
+		return func() {}
+	}
+	return func() { _ = t.recorder.CommandEnded() } // without that record, new directories stay
 }
 
 // begin is called before a session touches the directory. Recovery and a conversion from or to a swap move files outside of any plan.
@@ -97,12 +117,17 @@ func (t *settingsTrial) keepChanges(p plan.Plan, swaps bool) error {
 	return t.keep(paths)
 }
 
-// keepAbsence is called before a directory is made that may stand in the place of a file.
-func (t *settingsTrial) keepAbsence() error {
+// keepAbsence is called before the root is opened, which makes a missing one. If that may stand in the place of a file, no command
+// keeps it.
+func (t *settingsTrial) keepAbsence(mayBeFile bool) error {
 	if t == nil || t.point == nil {
 		return nil
 	}
-	return t.unlessEnded(t.point.KeepAbsence(t.root))
+	err := t.recorder.MakesDir(t.root.Dir)
+	if err == nil && mayBeFile {
+		err = t.point.KeepAbsence(t.root)
+	}
+	return t.unlessEnded(err)
 }
 
 // keepReplaced is called before staged files are put in place.
@@ -384,7 +409,7 @@ func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Res
 	endProbe := s.board.beginProbe()
 	defer endProbe()
 	probe := check.Probe{
-		Job: s.commands.job(s.o.Probe, paths), Hold: min(s.o.Hold, DefaultHold),
+		Job: s.commands.probeJob(paths), Hold: min(s.o.Hold, DefaultHold),
 		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
 	}
 	return probe.Holds(ctx)

@@ -57,6 +57,10 @@ func (r *Runner) RecoversFromTimeout() bool {
 
 // runInTime runs the command of t for all triggers that share the run, with the longest time that one of them has.
 func (r *Runner) runInTime(ctx context.Context, t *state, all []*state, stdin []byte, env ...string) Result {
+	if begins := r.onRun.Load(); begins != nil {
+		ended := (*begins)()
+		defer ended()
+	}
 	var setting, limit time.Duration
 	for _, one := range all {
 		setting = max(setting, one.spec.Timeout)

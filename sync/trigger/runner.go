@@ -50,8 +50,9 @@ type Runner struct {
 	slots    chan struct{}
 	mirror   *mirror
 
-	blocked       atomic.Pointer[Blocked] // nil: the mirror waits for no command
-	trialTimeouts atomic.Int64            // state.timeouts of all calls of Try
+	blocked       atomic.Pointer[Blocked]               // nil: the mirror waits for no command
+	onRun         atomic.Pointer[func() (ended func())] // nil: OnRun was not called
+	trialTimeouts atomic.Int64                          // state.timeouts of all calls of Try
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool
@@ -72,6 +73,9 @@ func (r *Runner) OnFailure(fn Failed) {
 		t.doneMu.Unlock()
 	}
 }
+
+// OnRun has begins called before each command that this Runner starts from now on, and its result afterwards. Calls may be concurrent.
+func (r *Runner) OnRun(begins func() (ended func())) { r.onRun.Store(&begins) }
 
 // DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
 const DefaultDebounceMin = 100 * time.Millisecond

@@ -33,6 +33,7 @@ type setback struct {
 	// Timeouts has the doubled timeout of each unit whose trial has outlasted its last one. A mirror doubles that itself, but each trial
 	// starts a new process.
 	Timeouts map[string]time.Duration `json:"timeouts,omitempty"`
+	Dirs     []string                 `json:"dirs,omitempty"` // that the trials have made and left, sorted
 }
 
 // culpritError is the failure of a trial that one service has caused.

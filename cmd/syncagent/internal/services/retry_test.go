@@ -72,3 +72,15 @@ func TestRetryGivesASlowCommandMoreTime(t *testing.T) {
 	must(t, h.take(file))
 	wantText(t, settings(), `TIMEOUT="1`)
 }
+
+// A retry finds the directory there, and its refusal replaces the first one.
+func TestRefusalNamesTheDirectoriesThatStay(t *testing.T) {
+	stays := t.TempDir()
+	s := setback{Dirs: []string{stays + "/removed", stays}}
+	for range 2 {
+		refusal := s.withLeftDirs(culpritError{error: &failure{"its probe fails", "secret"}})
+		if got := brief(refusal); !strings.HasPrefix(got, "its probe fails; ") || !strings.HasSuffix(got, ": "+stays) {
+			t.Errorf("other hosts are told %q", got)
+		}
+	}
+}

@@ -102,7 +102,8 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		err = h.startAndProve(ctx, t.New, want, excused)
 	}
 	if err != nil {
-		return errors.Join(err, h.endTrial(ctx))
+		notUndone := h.endTrial(ctx)
+		return errors.Join(h.Setback.withLeftDirs(err), notUndone)
 	}
 	h.Services, t.Decided = want, true
 	h.noteMirrored(t.Released)

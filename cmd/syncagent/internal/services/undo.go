@@ -6,13 +6,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -26,12 +29,14 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 		return err
 	}
 	var stale []string // destinations whose application may have loaded something else
+	var states []mirror.StateDir
 	for _, destination := range slices.Backward(t.Destinations) {
 		state := stateOf(destination)
 		tried, err := state.Trial()
 		if errors.Is(err, fs.ErrNotExist) { // the trial did not get that far
 			continue
 		}
+		states = append(states, state)
 		if err := h.keepEdits(keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
 			return err
 		}
@@ -46,12 +51,42 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 			stale = append(stale, destination)
 		}
 	}
+	h.removeDirs(states)
 	for _, destination := range slices.Backward(stale) {
 		if err := h.reload(ctx, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// removeDirs removes the directories that a trial has made, and notes those that stay. An error must not keep the earlier services down.
+func (h *host) removeDirs(tried []mirror.StateDir) {
+	stay, err := mirror.RemoveTrialDirs(tried)
+	if err != nil {
+		h.env.Warn("directories that the trial has made may stay: %v", err)
+	}
+	if len(stay) > 0 {
+		h.env.Warn("%s", describeLeftDirs(stay))
+	}
+	h.Setback.Dirs = slices.Compact(slices.Sorted(slices.Values(append(stay, h.Setback.Dirs...))))
+}
+
+// withLeftDirs adds the directories that the trials of a file have left to its refusal. The file names them, so other hosts may see that.
+func (s *setback) withLeftDirs(refusal error) error {
+	left := userfile.Existing(slices.Clone(s.Dirs)...)
+	if len(left) == 0 {
+		return refusal
+	}
+	if f, ok := errors.AsType[*failure](refusal); ok {
+		f.brief += "; " + describeLeftDirs(left)
+		return refusal
+	}
+	return fmt.Errorf("%w; %s", refusal, describeLeftDirs(left))
+}
+
+func describeLeftDirs(dirs []string) string {
+	return "new directories stay, as a container or another program may use them (if none does, remove them): " + strings.Join(dirs, ", ")
 }
 
 // keepEdits saves what somebody has edited during the trial, unless both services would overwrite that anyway. Either may be nil. An edit

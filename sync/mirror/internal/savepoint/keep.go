@@ -36,7 +36,7 @@ const (
 	copied    kind = "copy" // a file that is written in place, so that a hard link would change with it
 	directory kind = "dir"
 	edited    kind = "edited" // since; it stays as it is
-	filled    kind = "filled" // nothing, but it has become a root with files, which stays
+	filled    kind = "filled" // nothing, but it has become a root with files, which Restore leaves
 	// The roots have the path ".". Own names in the first, and all names in the second, did not exist unless they have an entry.
 	mirrorRoot kind = "mirror"
 	stateRoot  kind = "state"
@@ -100,7 +100,7 @@ func (p *Point) keepState(stateDir string) error {
 // Keep must be called before a mirror changes anything in its root, and again before it changes these paths. The first call keeps the
 // mirror's own entries, such as its marker and its generations. A path that is kept already costs no I/O.
 //
-// A root that the mirror makes outlives Restore, as do its parents: a container may have mounted it by then, and would never see a new one.
+// A root that the mirror makes outlives Restore, as do its parents; see RemoveDirs.
 func (p *Point) Keep(r Root, paths []string) error {
 	t, err := r.Open()
 	if err != nil {

@@ -5,6 +5,7 @@
 //	log     one line for each path, written before that path first changes: a saved file, a directory, or nothing
 //	files   the saved files, as hard links where the file system allows that
 //	trial   see Trial
+//	dirs    when the mirror has made directories and run commands; see RemoveDirs
 //
 // It works on the disk alone and reads no journal, so it does not depend on what the mirrors did in between, or on where a crash ended
 // them. One process at a time may use it. Every call may block on the disk.
