@@ -22,8 +22,10 @@ import (
 // directory. The copies would not get the stored mode of tls.key, and each renewal would leave another, so an import leaves them out.
 // Their names are not among those of filter.LeftOut, because a mirror that publishes follows no links, and has only these files.
 //
-// VOLUME/..data/NAME, and all below it, is a copy if the input has VOLUME/NAME, which is called its original. Other files there are
-// imported. So are copies if the store has their directory already, since an application may read it.
+// VOLUME/..data/NAME, and all below it, is a copy if the input has VOLUME/NAME, which is called its original. A job may have
+// removed that, as with tar --exclude. So in a volume with such copies, a name that is both in ..data and in a dated directory is a copy
+// too, called an orphan. Other files there are imported. So are copies that the store has already, since an application may read them,
+// and further ones in their directory, except for orphans.
 
 // Patterns for the directories of the kubelet.
 const (
@@ -62,13 +64,14 @@ func (e kubeletEntry) volume() string { return path.Dir(e.dir) }
 
 // kubeletCopies tracks the kubelet's directories in the input of an import.
 type kubeletCopies struct {
-	asked   *filter.Filter         // the include patterns that name such a directory; nil: there are none
-	dirs    map[string]*kubeletDir // by name; those with a selected file that no pattern asks for
-	names   streamNames            // of a stream
-	leftOut unwritten              // the contents that an archive has in such directories, unless they were imported at once
-	later   []postponed            // in the order of the input
-	ended   bool                   // the input has been read, so nothing is postponed any more
-	volumes map[string]bool        // those with a copy in dirs; known when the input has ended
+	asked   *filter.Filter            // the include patterns that name such a directory; nil: there are none
+	dirs    map[string]*kubeletDir    // by name; those with a selected file that no pattern asks for
+	names   streamNames               // of a stream
+	leftOut unwritten                 // the contents that an archive has in such directories, unless they were imported at once
+	later   []postponed               // in the order of the input
+	ended   bool                      // the input has been read, so nothing is postponed any more
+	volumes map[string]bool           // those with a copy in dirs; known when the input has ended
+	layouts map[string]*kubeletLayout // by volume; see Importer.layoutOf
 }
 
 // kubeletDir is one of the kubelet's directories.
@@ -88,6 +91,7 @@ type postponed struct {
 func newKubeletCopies(include []string, roots ...string) (k kubeletCopies, err error) {
 	k.dirs = map[string]*kubeletDir{}
 	k.volumes = map[string]bool{}
+	k.layouts = map[string]*kubeletLayout{}
 	naming := slices.DeleteFunc(slices.Clone(include), func(pattern string) bool { return !strings.Contains("/"+pattern, "/..") })
 	if len(naming) > 0 {
 		k.asked, err = filter.New(naming, nil, roots...)
@@ -105,9 +109,27 @@ func (i *Importer) inputHas(name string) bool {
 	return err == nil
 }
 
-// isCopy reports whether the input has the original of an entry.
-func (i *Importer) isCopy(e kubeletEntry) bool {
+func (i *Importer) isCopy(e kubeletEntry) bool { return i.hasOriginal(e) || i.isOrphan(e) }
+
+func (i *Importer) hasOriginal(e kubeletEntry) bool {
 	return !isKubeletName(e.name) && i.inputHas(path.Join(e.volume(), e.name))
+}
+
+// isOrphan reports whether an entry is a copy whose original the input lacks.
+func (i *Importer) isOrphan(e kubeletEntry) bool {
+	if i.hasOriginal(e) {
+		return false
+	}
+	l := i.layoutOf(e.volume())
+	return l.hasCopies && l.inDated[e.name] && (l.inData[e.name] || l.dataIsLink)
+}
+
+// omits reports whether an entry is a copy that the import leaves out.
+func (i *Importer) omits(e kubeletEntry) bool {
+	if i.kubelet.dirs[e.dir].stored[e.name] {
+		return false
+	}
+	return i.isOrphan(e) || (i.hasOriginal(e) && !i.updatesCopies(e.dir))
 }
 
 // updatesCopies reports whether a directory is stored already. Files without an original do not count while the input has them, or
@@ -117,7 +139,7 @@ func (i *Importer) updatesCopies(dir string) bool {
 	if d.updated == nil {
 		d.updated = new(slices.ContainsFunc(slices.Collect(maps.Keys(d.stored)), func(name string) bool {
 			e := kubeletEntry{dir, name}
-			return i.isCopy(e) || !i.inputHas(e.path())
+			return i.hasOriginal(e) || !i.inputHas(e.path())
 		}))
 	}
 	return *d.updated
@@ -148,7 +170,7 @@ func (i *Importer) leavesOutCopy(ctx context.Context, v *convert.Value) bool {
 	if d.stored[e.name] {
 		return false
 	}
-	return i.waitsForEnd(e) || (i.isCopy(e) && !i.updatesCopies(e.dir))
+	return i.waitsForEnd(e) || i.omits(e)
 }
 
 // storedIn returns the names that the store has directly in a directory. If it cannot tell, --delete keeps what is there.
@@ -236,7 +258,7 @@ func (i *Importer) endInput() error {
 		within[dir] = true
 		within[path.Dir(dir)] = true
 	}
-	if err := k.names.index(within); err != nil {
+	if err := i.indexStream(within); err != nil {
 		return err
 	}
 	for e := range k.selected() {
@@ -269,7 +291,7 @@ func (i *Importer) CopyPatterns() (exclude []string) {
 	taken := map[string]bool{} // directories
 	var copies []kubeletEntry
 	for e := range k.selected() {
-		if i.isCopy(e) && !i.updatesCopies(e.dir) {
+		if i.omits(e) {
 			copies = append(copies, e)
 		} else if path.Base(e.dir) == kubeletData {
 			taken[e.dir] = true

@@ -15,11 +15,16 @@ import (
 // warnOfCopies warns of the files of the kubelet's directories that this import or an earlier one has taken.
 func (i *Importer) warnOfCopies(ctx context.Context) {
 	var taken namedPaths
+	var orphans []string // that are updated
 	for e := range i.kubelet.selected() {
-		if !i.isCopy(e) {
+		switch {
+		case !i.isCopy(e):
 			taken.add(e.path())
+		case i.isOrphan(e) && !i.omits(e):
+			orphans = append(orphans, e.path())
 		}
 	}
+	defer i.warnOfOrphans(orphans) // its command follows those that remove the copies
 	if taken.count > 0 {
 		i.bar.Clear()
 		i.env.Warn("files in the kubelet's directories keep their full names, because the input has no originals beside those directories: %s", taken)
@@ -45,8 +50,24 @@ func (i *Importer) warnOfCopies(ctx context.Context) {
 	}
 }
 
+// warnOfOrphans warns of stored copies that get the content of files which the input leaves out.
+func (i *Importer) warnOfOrphans(orphans []string) {
+	if len(orphans) == 0 {
+		return
+	}
+	var named namedPaths
+	for _, name := range orphans {
+		named.add(name)
+	}
+	i.env.Warn("the import keeps updating stored copies of files that the input leaves out: %s", named)
+	i.env.Hint("if they hold a secret, remove them and then erase their history:")
+	for _, name := range orphans {
+		i.env.Hint("`syncagent erase -r %s%s`", shell.Quote(record.Join(i.prefix, name)), agentFlags(i.env))
+	}
+}
+
 // storedCopies returns the copies that the store has in the input's volumes, sorted. A directory that has nothing else stands for its
-// files. Nobody must be told to remove a file that has no original.
+// files. Nobody must be told to remove a file that is no copy.
 func (i *Importer) storedCopies(ctx context.Context) ([]string, error) {
 	copies := map[kubeletEntry]bool{}
 	mixed := map[string]bool{} // directories with other files

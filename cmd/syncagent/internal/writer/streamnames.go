@@ -20,14 +20,16 @@ func (s *streamNames) add(name string) {
 	s.all.Add(strings.ReplaceAll(name, "\n", "\x00"))
 }
 
-// index prepares has for the files and directories directly in some directories, and frees the rest. The top is ".".
-func (s *streamNames) index(within map[string]bool) error {
+// index prepares has for the files and directories directly in some directories, and frees the rest. The top is ".". Unless
+// there are no such directories, it calls visit with every name.
+func (s *streamNames) index(within map[string]bool, visit func(name string)) error {
 	defer s.all.Close()
 	if len(within) == 0 {
 		return nil
 	}
 	s.indexed = map[[16]byte]bool{}
 	return s.all.Each(func(name string) error {
+		visit(name)
 		for above := range splits(name + "/") {
 			if within[path.Dir(above)] {
 				s.indexed[hashOf(above)] = true
