@@ -20,7 +20,8 @@ func (lookup Lookup) InEveryDomain(domains []string) Lookup {
 	return func(ctx context.Context, family, name string) ([]net.IP, error) {
 		ips, err := lookup(ctx, family, name)
 		failed, ok := errors.AsType[*net.DNSError](err)
-		if !ok || failed.IsTimeout { // to ask again would take as long again
+		isSkipped := len(domains) > 0 && !strings.Contains(name, ".")      // by fullNames, so its own timeout says nothing
+		if !ok || (failed.IsTimeout && !isSkipped && !isMulticast(name)) { // to ask again would take as long again
 			return ips, err
 		}
 		versions := []string{family}
@@ -30,8 +31,9 @@ func (lookup Lookup) InEveryDomain(domains []string) Lookup {
 		for _, full := range fullNames(name, domains) {
 			for _, version := range versions {
 				ips, err = lookup(ctx, version, full)
-				if lookup.refusesLabel(ctx, strings.TrimSuffix(full, "."), err) {
+				if lookup.bypassesDNS(ctx, strings.TrimSuffix(full, "."), err) {
 					err = &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+					break
 				}
 				if err == nil || Unanswered(err) {
 					return ips, err
@@ -45,11 +47,21 @@ func (lookup Lookup) InEveryDomain(domains []string) Lookup {
 // missingName exists nowhere, and only a working name server can say so: RFC 6761 has caches pass it on.
 const missingName = "no-such-host.example."
 
-// refusesLabel reports whether the lookup of a name has failed only because it has no dot. systemd-resolved sends no such name to a
-// server, and answers with a failure if it knows no host of that name. Docker passes that on for a container that does not run.
-func (lookup Lookup) refusesLabel(ctx context.Context, name string, err error) bool {
+// isMulticast reports whether a name is one of multicast DNS, where a missing name gets no answer. A zone such as corp.local has a server.
+func isMulticast(name string) bool {
+	_, domain, _ := strings.Cut(strings.TrimSuffix(name, "."), ".")
+	return strings.EqualFold(domain, "local")
+}
+
+// bypassesDNS reports whether the lookup of a name has failed only because it has no dot, or is one of multicast DNS. systemd-resolved
+// sends no such name to a server, and fails if it knows no host of that name. Docker passes that on for a container that does not run.
+func (lookup Lookup) bypassesDNS(ctx context.Context, name string, err error) bool {
 	failed, ok := errors.AsType[*net.DNSError](err)
-	if !ok || failed.IsNotFound || failed.IsTimeout || strings.Contains(name, ".") {
+	if !ok || failed.IsNotFound {
+		return false
+	}
+	refusesLabel := !failed.IsTimeout && !strings.Contains(name, ".")
+	if !refusesLabel && !isMulticast(name) {
 		return false
 	}
 	_, err = lookup(ctx, "ip4", missingName)
@@ -77,10 +89,10 @@ func SearchDomains() []string {
 	return searchDomains(string(conf), host)
 }
 
-// searchDomains follows resolv.conf(5): the last line counts, and without one the domain of the host's name.
+// searchDomains follows package net: the last line counts, and if that leaves no domain, the one of the host's name. systemd-resolved
+// writes "search ." for an empty list.
 func searchDomains(conf, host string) (domains []string) {
-	_, own, _ := strings.Cut(host, ".")
-	listed := []string{own}
+	var listed []string
 	for line := range strings.Lines(conf) {
 		words := strings.Fields(line)
 		switch {
@@ -95,6 +107,10 @@ func searchDomains(conf, host string) (domains []string) {
 		if domain != "" {
 			domains = append(domains, domain)
 		}
+	}
+	_, own, _ := strings.Cut(strings.TrimSuffix(host, "."), ".")
+	if len(domains) == 0 && own != "" {
+		return []string{own}
 	}
 	return domains
 }
