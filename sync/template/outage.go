@@ -88,18 +88,20 @@ func (s *Source) inPlace() *inputs {
 }
 
 // noteLeases records the values with a TTL that a rendering of the present state has read.
-func (s *Source) noteLeases(r *rendering) {
+func (s *Source) noteLeases(ctx context.Context, r *rendering) {
 	if s.o.Once {
 		return
 	}
 	in := s.inPlace()
+	extended := s.extendedIn(ctx, r, in)
 	for v := range r.Used.read() {
 		if v.ExpiresAt.IsZero() {
 			continue
 		}
 		had := in.values[v.Path] // an agent of an earlier release shows each renewal as a new version
 		repeats := had.Expires && had.Version != v.Version && had.Text == v.Text && had.Mode == v.Mode
-		s.placed.leases.Note(lease.Lease{Path: v.Path, Version: v.Version, Mode: v.Mode, Expires: v.ExpiresAt, Renewed: v.Renewed || repeats})
+		renewed := v.Renewed || repeats || extended[v.Path]
+		s.placed.leases.Note(lease.Lease{Path: v.Path, Version: v.Version, Mode: v.Mode, Expires: v.ExpiresAt, Renewed: renewed})
 	}
 	s.placed.leases.Save()
 	if r.err == nil && r.file.Version == in.text { // the values may differ, and the mirror may not hear of that
@@ -108,6 +110,32 @@ func (s *Source) noteLeases(r *rendering) {
 	if s.placed.leases.IsEmpty() { // most templates need not keep them
 		r.Used.withTexts, r.Used.withoutTexts = nil, nil
 	}
+}
+
+// extendedIn returns the paths of the new public values in the lists of a rendering that have replaced an unexpired one, and expire later.
+// That counts as a renewal, since a heartbeat may have a timestamp. The store is asked unless the text in place shows it.
+func (s *Source) extendedIn(ctx context.Context, r *rendering, in *inputs) map[string]bool {
+	if s.o.Keep == nil {
+		return nil
+	}
+	extended, ask := map[string]bool{}, map[string]record.Version{}
+	for v := range r.Used.read() {
+		_, listed := findListed(r.listed, v.Path)
+		if !listed || v.ExpiresAt.IsZero() || v.Renewed || s.placed.leases.Has(v.Path, v.Version) {
+			continue
+		}
+		earlierEnd, _ := s.placed.leases.End(v.Path, in.values[v.Path].Version) // long ago if there was none
+		if v.Version.HLC.Time().Before(earlierEnd) && v.ExpiresAt.UnixMilli() > earlierEnd.UnixMilli() {
+			extended[v.Path] = true
+		} else {
+			ask[v.Path] = v.Version
+		}
+	}
+	lifetimes, _ := s.Lifetimes(ctx, ask) // without an answer, the next heartbeat decides
+	for path, l := range lifetimes {
+		extended[path] = l.Extends
+	}
+	return extended
 }
 
 // noteRenewal records a renewal that the watch reports.

@@ -23,6 +23,30 @@ type absentStore struct {
 	away atomic.Bool
 }
 
+// beatingStore is an absentStore whose values have no history, unless it says that all extend their predecessors.
+type beatingStore struct {
+	*absentStore
+	extends bool
+}
+
+func (s beatingStore) Lifetimes(_ context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
+	lifetimes := map[string]mirror.Lifetime{}
+	for path := range versions {
+		lifetimes[path] = mirror.Lifetime{Extends: s.extends}
+	}
+	return lifetimes, nil
+}
+
+// beat puts other bytes, with a version of the present time.
+func (s beatingStore) beat(ttl time.Duration, mode uint16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := Value{Path: "/web/a", Text: time.Now().String(), Mode: mode, Expires: true, ExpiresAt: time.Now().Add(ttl)}
+	v.Version = record.Version{HLC: record.NewHLC(time.Now()), Write: record.ID{1}}
+	s.now[v.Path] = v
+	s.report(mirror.Change{File: mirror.File{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt}})
+}
+
 func (s *absentStore) View(ctx context.Context, fn func(Reader) error) (string, error) {
 	if s.away.Load() {
 		return "", errors.New("no agent")
@@ -95,6 +119,65 @@ func TestExpiryWithoutTheStore(t *testing.T) {
 				alarm := status.KeepsVoid && strings.Contains(status.LastError, mirror.KeepsVoid+": /token")
 				if string(text) != c.want || alarm != c.stuck {
 					t.Errorf("the text is %q, want %q; the status is %+v", text, c.want, status)
+				}
+			})
+		})
+	}
+}
+
+func TestListedValueThatIsReplacedInTimeOutlastsTheStore(t *testing.T) {
+	const list, ttl = `{{ range ls "web" }}{{ if .Value }}up{{ end }}{{ end }}.`, 10 * time.Second
+	for name, c := range map[string]struct {
+		template               string
+		after, nextTTL         time.Duration // the second put; 0: there is none
+		mode                   uint16
+		strict, extends, stays bool
+	}{
+		"replaced in time":          {template: list, after: time.Second, nextTTL: ttl, stays: true},
+		"replaced before the start": {template: list, extends: true, stays: true},
+		"never replaced":            {template: list},
+		"replaced too late":         {template: list, after: ttl + time.Second, nextTTL: ttl},
+		"it expires no later":       {template: list, after: time.Second, nextTTL: ttl - time.Second},
+		"private":                   {template: list, after: time.Second, nextTTL: ttl, extends: true, mode: 0o600},
+		"strict expiry":             {template: list, after: time.Second, nextTTL: ttl, extends: true, strict: true},
+		"read by name":              {template: `{{ if keyOrDefault "web/a" "" }}up{{ end }}.`, after: time.Second, nextTTL: ttl, extends: true},
+	} {
+		from := source(t, c.template)
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				dir, state := t.TempDir(), t.TempDir()
+				store := beatingStore{&absentStore{fakeStore: newFakeStore()}, c.extends}
+				store.beat(ttl, c.mode)
+				start := func() (stop func()) {
+					o := Options{From: from, Path: dir + "/out", Memory: state + "/out.used"}
+					if !c.strict {
+						o.Keep = &deafAgent{}
+					}
+					m, err := mirror.New(NewSource(store, o), mirror.Options{Prefix: dir, Dir: dir, File: "out", StateDir: state, NoWatch: true})
+					if err != nil {
+						t.Fatal(err)
+					}
+					ctx, cancel := context.WithCancel(t.Context())
+					go m.Run(ctx) //nolint:errcheck // it returns nil only
+					return func() {
+						cancel()
+						synctest.Wait()
+					}
+				}
+				stop := start()
+				if c.after > 0 {
+					time.Sleep(c.after)
+					store.beat(c.nextTTL, c.mode)
+				}
+				time.Sleep(3 * time.Second)
+				stop()
+				before, _ := os.ReadFile(dir + "/out")
+				store.away.Store(true)
+				defer start()()
+				time.Sleep(time.Minute)
+				after, _ := os.ReadFile(dir + "/out")
+				if string(before) != "up." || (string(after) == "up.") != c.stays {
+					t.Errorf("the text was %q, and is %q", before, after)
 				}
 			})
 		})

@@ -230,7 +230,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	s.superseded.update(next.good, s.latest(), next)
 	next.edition = s.editionOf(next)
 	next.file, next.at = s.fileOf(next, next.edition), time.Now()
-	s.noteLeases(next)
+	s.noteLeases(ctx, next)
 	next.took = next.at.Sub(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()

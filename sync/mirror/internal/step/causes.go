@@ -32,6 +32,7 @@ type Lifetime struct {
 	// the earlier version for it: the path had other bytes in between, or none. For a file that still has that, it is a renewal.
 	RenewedAs record.Version
 	Deleted   record.Version // the delete that the path shows
+	Extends   bool           // the path shows this version, which has replaced an unexpired one with any bytes, and expires later
 }
 
 // void reports whether the version must not stay on any disk.
