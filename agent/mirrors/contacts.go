@@ -63,7 +63,7 @@ func openContacts(file string, log *slog.Logger) *contacts {
 	return c
 }
 
-// note takes the members that are connected now, with when they were heard. It forgets hosts that are no members any more.
+// note takes the members that this host is in touch with now, with when they were heard. It forgets hosts that are no members any more.
 func (c *contacts) note(connected map[record.PublicKey]time.Time, isMember func(record.PublicKey) bool, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,6 +117,17 @@ func (c *contacts) noteLeft(member record.PublicKey, now time.Time) {
 	if len(c.spans[member]) > 0 {
 		c.saidLeft[member] = now
 	}
+}
+
+// leftLately reports whether a member has said within leftKept that it has left. A neighbour may still name it.
+func (c *contacts) leftLately(member record.PublicKey, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	said := c.saidLeft[member]
+	if spans := c.spans[member]; len(spans) > 0 && spans[len(spans)-1].Left {
+		said = spans[len(spans)-1].Until
+	}
+	return now.Sub(said) <= leftKept
 }
 
 // since divides the members that were in touch at one of some moments into those that were heard since a time, and the others.

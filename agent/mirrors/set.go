@@ -206,7 +206,7 @@ func (s *Set) Run(ctx context.Context) error {
 		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
 		{dropInterval, s.sharePrefixes}, {dropInterval, func() { s.conflicts.expire(ctx) }},
-		{alarmInterval, func() { s.silence.hearFar(ctx) }},
+		{alarmInterval, func() { s.silence.hearFar(ctx) }}, {alarmInterval, func() { s.silence.count(ctx, s.listsExpiring) }},
 	} {
 		all.Go(func() error {
 			for pause.ForBeat(ctx, look.every) {

@@ -24,6 +24,10 @@ import (
 // a path passes on its blocks without the values.
 const fetchWait = 5 * time.Second
 
+// farFetchWait is the same in a large network. A host that has just started hears from all members at once there, through a census, but
+// has yet to connect to those that have the values.
+const farFetchWait = 30 * time.Second
+
 // Hearing is what a p2p.Node knows and asks about members.
 type Hearing interface {
 	Heard() map[record.PublicKey]time.Time
@@ -36,6 +40,7 @@ type silence struct {
 	network  Hearing // nil: this host is in touch with nobody
 	contacts *contacts
 	far      farMembers
+	census   census
 
 	mu       sync.Mutex
 	fetching map[string]time.Time // by the version that has expired: since when only a later one is waited for
@@ -47,14 +52,23 @@ func newSilence(o Options, file string) *silence {
 	}
 }
 
-// look notes which members are connected, and returns them.
+// look notes which members this host is in touch with, and returns the connected ones.
 func (s *silence) look() (connected map[record.PublicKey]time.Time) {
 	rights := s.store.Policy()
 	if s.network == nil || rights == nil {
 		return nil
 	}
 	connected = s.network.Heard()
-	s.contacts.note(connected, rights.Member, s.store.AgentTime())
+	now := s.store.AgentTime()
+	namedBy, _ := s.census.last()
+	inTouch := make(map[record.PublicKey]time.Time, len(namedBy))
+	for member := range namedBy {
+		if rights.Member(member) && !s.contacts.leftLately(member, now) {
+			inTouch[member] = time.Time{}
+		}
+	}
+	maps.Copy(inTouch, connected)
+	s.contacts.note(inTouch, rights.Member, now)
 	return connected
 }
 
@@ -83,6 +97,8 @@ func (s *silence) keep(ctx context.Context, asked []*apiv1.ListedValue) (kept []
 		}
 		heard, silent := s.contacts.since(e.at, e.written, e.seen)
 		heard, silent = slices.DeleteFunc(heard, hasLeft), slices.DeleteFunc(silent, hasLeft)
+		vouched, silent := s.vouch(silent, e, connected)
+		heard = append(heard, vouched...)
 		members, announced := len(heard)+len(silent), !answers[len(asked)+i].GetKnown()
 		if len(heard) >= len(silent) && (members == 0 || !announced || s.fetchedLongEnough(e.version)) {
 			continue
@@ -90,16 +106,31 @@ func (s *silence) keep(ctx context.Context, asked []*apiv1.ListedValue) (kept []
 		for _, member := range silent {
 			awaited[member] = true
 		}
+		if _, at := s.census.last(); at.Before(e.countsFrom()) {
+			s.census.want()
+		}
 		kept = append(kept, &apiv1.ListedValue{Path: v.GetPath(), RenewedMs: e.written.UnixMilli(), Heard: uint32(len(heard)), Members: uint32(members)})
 	}
-	for member := range awaited {
-		if _, there := connected[member]; there {
+	s.ask(awaited, connected)
+	return kept, nil
+}
+
+// ask has each of some members asked, or else the neighbours that have named it. It does not block.
+func (s *silence) ask(members map[record.PublicKey]bool, connected map[record.PublicKey]time.Time) {
+	namedBy, _ := s.census.last()
+	for member := range members {
+		_, there := connected[member]
+		switch {
+		case there:
 			s.network.Hear(member)
-		} else {
+		case len(namedBy[member]) == 0:
 			s.far.want(member)
+		default:
+			for _, neighbour := range namedBy[member] {
+				s.network.Hear(neighbour)
+			}
 		}
 	}
-	return kept, nil
 }
 
 // expiry is the end of a value that was renewed.
@@ -128,15 +159,19 @@ func expiryOf(v *apiv1.ListedValue, known *apiv1.KnownResponse_Answer) (e expiry
 	return e, known.GetRenewed() != nil || !e.seen.IsZero()
 }
 
-// fetchedLongEnough reports whether fetchWait has passed since the first call for a version.
+// fetchedLongEnough reports whether fetchWait or farFetchWait has passed since the first call for a version.
 func (s *silence) fetchedLongEnough(version string) bool {
+	wait := fetchWait
+	if _, sparse := s.sparse(); sparse {
+		wait = farFetchWait
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since, known := s.fetching[version]
 	if !known {
 		s.fetching[version] = time.Now()
 	}
-	return known && time.Since(since) >= fetchWait
+	return known && time.Since(since) >= wait
 }
 
 // tick does what is due every second.

@@ -10,7 +10,8 @@ import (
 )
 
 // In a large network, a member that was connected at a renewal may never connect again although it runs: its connection was opened
-// for a question. Waiting for it would keep an expired value forever, so this host asks it.
+// for a question. Waiting for it would keep an expired value forever, so this host asks it, unless a neighbour
+// vouches for it (silence_census.go).
 
 const (
 	farAtOnce = 16          // members
@@ -22,6 +23,13 @@ const (
 type sparseNetwork interface {
 	Sparse() bool
 	CatchUpWith(ctx context.Context, member record.PublicKey) error
+	Census(ctx context.Context) map[record.PublicKey][]record.PublicKey
+}
+
+// sparse returns the network if it is such a one at present.
+func (s *silence) sparse() (sparseNetwork, bool) {
+	network, ok := s.network.(sparseNetwork)
+	return network, ok && network.Sparse()
 }
 
 // farMembers chooses which unconnected members to ask. Its zero value is ready, and it is safe for concurrent use.
@@ -58,9 +66,9 @@ func (f *farMembers) next() (members []record.PublicKey) {
 
 // hearFar asks some of the unconnected members that a kept value waits for. It blocks for farWait at most.
 func (s *silence) hearFar(ctx context.Context) {
-	network, ok := s.network.(sparseNetwork)
+	network, sparse := s.sparse()
 	members := s.far.next()
-	if !ok || len(members) == 0 || !network.Sparse() { // in a small network, a member that runs connects again
+	if !sparse || len(members) == 0 { // in a small network, a member that runs connects again
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, farWait)

@@ -15,6 +15,14 @@ type fewLinks struct {
 	*fakeHearing
 	small, cutOff bool
 	asked         atomic.Int64
+
+	namedBy map[record.PublicKey][]record.PublicKey
+	counts  int
+}
+
+func (f *fewLinks) Census(context.Context) map[record.PublicKey][]record.PublicKey {
+	f.counts++
+	return f.namedBy
 }
 
 func (f *fewLinks) Sparse() bool { return !f.small }

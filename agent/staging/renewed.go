@@ -26,6 +26,13 @@ func (s Store) tracks(path string) bool {
 
 func (s Store) hasSeries(path string) bool { return s.tracks(path) && s.renewals.Knows(path) }
 
+// HasExpiringBelow reports whether files of this host have lately read a value with a TTL below one of some prefixes, and not at it.
+func (s Store) HasExpiringBelow(prefixes []string) bool {
+	return s.renewals != nil && s.renewals.KnowsAny(func(path string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return prefix != path && record.Covers(prefix, path) })
+	})
+}
+
 // observe notes what a path shows, and gives the item the version that files know. Read returns the item with its value.
 func (s Store) observe(item *crdtstore.Item, read func() (crdtstore.Item, error)) {
 	lasts := item.Expires.IsZero()

@@ -86,6 +86,18 @@ func (t *Table) Knows(path string) bool {
 	return len(t.series[path]) > 0
 }
 
+// KnowsAny reports whether a path that is selected has a series. Selects must not use the Table.
+func (t *Table) KnowsAny(selects func(path string) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for path := range t.series {
+		if selects(path) {
+			return true
+		}
+	}
+	return false
+}
+
 // Find returns the series that a version belongs to.
 func (t *Table) Find(path string, v record.Version) (Series, bool) {
 	t.mu.Lock()
