@@ -135,14 +135,18 @@ func (r *running) awaitCatchUp(ctx context.Context) {
 	if len(r.membersToHear()) <= 1 {
 		return
 	}
+	awaitComplete(ctx, r.caughtUp.Synced, func() int { return r.store.Stats().Missing })
+}
+
+// awaitComplete waits up to catchUpWait for a sync, and for all values that are known to be missing. Their holders may be behind a relay.
+func awaitComplete(ctx context.Context, synced func() bool, missing func() int) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
-	for !r.caughtUp.Synced() {
+	for !synced() || missing() > 0 {
 		if !pause.For(ctx, startPoll) {
 			return
 		}
 	}
-	r.awaitFirstValues(ctx)
 }
 
 // waitWhileNew returns when this host is not new any more, or it is not worth waiting for that.

@@ -25,6 +25,11 @@ const (
 	dialsAtOnce = 8 // holders
 	dialsUpTo   = 4 // times Options.Connections; a host with more connections uses relays only
 
+	// A boot waits five seconds for missing values. So long after its start, a host looks more often until it finds one to seek, and does
+	// not wait for a direct connection before it asks through relays.
+	hurryFor   = 5 * time.Second
+	hurryEvery = 100 * time.Millisecond
+
 	// Nobody may have the value, for days. These bound what that costs.
 	vainAtOnce  = 256                    // holders that are asked in vain
 	vainEvery   = 250 * time.Millisecond // after that
@@ -52,14 +57,20 @@ type seeker struct {
 func (sk *seeker) run(ctx context.Context) {
 	sk.vain, sk.resting = rate.NewLimiter(rate.Every(vainEvery), vainAtOnce), map[record.PublicKey]time.Time{}
 	defer sk.dial(nil)
-	waited := false
-	for pause.ForBeat(ctx, fetchEvery) {
+	began, waited := time.Now(), false
+	for every := hurryEvery; pause.ForBeat(ctx, every); {
 		h := sk.holders(sk.sessions.hasMember)
 		likely := slices.Concat(shuffled(h.Authors), shuffled(h.Readers))
+		starts := time.Since(began) < hurryFor
+		hurries := starts && len(sk.sessions.members()) > 0 // a search without a relay would only delay the next one
 		mayConnect := sk.dial(likely)
-		waited = mayConnect && !waited // a direct connection gets one round to come up: it is faster, and serves later values too
+		waited = mayConnect && !waited && !hurries // a direct connection gets one round to come up: it is faster, and serves later values too
 		if !waited {
 			sk.askThroughRelays(ctx, slices.Concat(likely, shuffled(h.Others)))
+		}
+		every = fetchEvery
+		if starts && len(likely) == 0 {
+			every = hurryEvery
 		}
 	}
 }

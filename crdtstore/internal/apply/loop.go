@@ -241,6 +241,7 @@ func Load(c Config) (*Loop, error) {
 	if err := l.load(); err != nil {
 		return nil, err
 	}
+	l.Wants.Start(l.Clock.Milli())
 	return l, nil
 }
 

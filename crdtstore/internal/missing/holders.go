@@ -13,12 +13,16 @@ import (
 
 const (
 	overdueAfter = 1000   // milliseconds in which a value may still come unasked
+	hurryFor     = 5000   // milliseconds after a start in which none does: it was written while this host was off, and a boot waits for it
 	chunksFlow   = 3000   // milliseconds after a chunk in which the next one is expected
 	answerWithin = 10_000 // milliseconds that a connected holder has to answer, before others are named
 
 	overdueAtOnce = 32  // wants whose holders are worked out in one call: each takes a look at every member
 	newestFirst   = 100 // wants that are looked at in every call, however many older ones there are
 )
+
+// Start says when the agent has started. It is called before the list is shared.
+func (l *List) Start(now int64) { l.hurriesUntil = now + hurryFor }
 
 // EntryHolders returns the members that are not connected and may hold an entry that is overdue. It looks at a bounded number
 // of wants, and the next call continues there.
@@ -37,7 +41,8 @@ func (l *List) overdue(q *queue, now int64) (sample []want) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	take := func(o *want, most int) {
-		if len(sample) >= most || o.gone || o.abandoned || now-o.Since < overdueAfter || now-o.came < chunksFlow || l.coming[o.Version.Write] > now {
+		mayComeUnasked := now-o.Since < overdueAfter && now >= l.hurriesUntil
+		if len(sample) >= most || o.gone || o.abandoned || mayComeUnasked || now-o.came < chunksFlow || l.coming[o.Version.Write] > now {
 			return
 		}
 		if !slices.ContainsFunc(sample, o.isLike) {

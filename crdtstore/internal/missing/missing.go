@@ -63,6 +63,8 @@ type List struct {
 	awaited  map[chunks.Ref]int64   // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
 	added    bool                   // since the last call of AnyNew
 
+	hurriesUntil int64 // see hurryFor
+
 	downloads map[record.ID]*download // by write
 	overtaken map[record.Tag]bool     // paths of which a version was abandoned
 	ended     []endedWant             // the oldest first, see large.go
