@@ -17,6 +17,8 @@ type arrivals struct {
 	lasting atomic.Bool // the box has a change that is not Change.Expiring, other than a delete
 	urgent  atomic.Bool // it has one that is not Change.Listed
 	rights  atomic.Bool // the policy has changed
+	ended   atomic.Bool // so has the watch
+	alone   bool        // the source is away, and the session only takes out what has expired
 }
 
 // open returns the box that receive fills from now on.

@@ -104,7 +104,11 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	ctx, cancel := context.WithCancel(ctx)
 	box := s.arrivals.open()
 	ended := make(chan error, 1)
-	go func() { ended <- s.watch(ctx, cursor) }()
+	go func() {
+		err := s.watch(ctx, cursor)
+		s.arrivals.ended.Store(true)
+		ended <- err
+	}()
 	defer func() {
 		cancel()
 		<-ended //nolint:errcheck // follow has returned it, or ctx has ended
@@ -129,6 +133,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	s.generations.unshareLater() // the last session may not have finished that
 	for waits := 0; ; {
 		refused, planned := s.j.Summary().Refused.Change, time.Now()
+		if s.lock.beginWork() {
+			s.stepper.RetryNext()
+		}
 		s.markKept()
 		if err := s.pass(ctx); err != nil {
 			return synced, err
@@ -141,7 +148,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if err := s.trySettings(ctx); err != nil {
 			return synced, err
 		}
-		if !s.settings.undecided() { // else their trial runs the probe
+		if !s.settings.undecided() && !s.lock.defers() { // else their trial runs the probe, or the command has yet to run
 			s.lookout.resume()
 		}
 		if s.todo.outdatedWrites() == 0 {
@@ -173,6 +180,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		}
 		keptExpired := s.keptExpiry(planned)
 		look := s.delayer.nextLook()
+		s.lock.endWork()
 	wait:
 		s.conflicts.collect(ctx)
 		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
@@ -183,6 +191,10 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case <-look:
 			if s.delayer.isUnchanged(ctx) {
 				look = s.delayer.nextLook()
+				goto wait
+			}
+		case <-s.lock.nextLook():
+			if !s.lock.mayRun() {
 				goto wait
 			}
 		case <-pause.Beat(rootCheckEvery):

@@ -95,6 +95,7 @@
 //	conflicts    finds such edits, and has the agent report them         conflicts.go
 //	hazards      files whose publication may do harm                     hazards.go
 //	publisher    writes local changes to the source                      push.go
+//	locker       asks for the restart lock; it outlasts the session      lock.go
 //	commands     starts check, trial and probe                           commands.go
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
@@ -181,6 +182,7 @@ type Mirror struct {
 	// Callers and Run hand each other the rest.
 	board    *board
 	gate     *step.Gate
+	lock     *locker // nil: commands wait for no restart lock
 	releases releases
 	staging  staging
 	wake     chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
@@ -321,9 +323,11 @@ func (m *Mirror) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = m.o.Triggers.Run(ctx, done) }) // it returns nil only
 	m.lookout = m.newLookout()
+	m.lock.setLookout(m.lookout)
 	defer func() { m.lookout = nil }()
 	wg.Go(func() { m.lookout.run(ctx) })
 	for failures := 0; ctx.Err() == nil; {
+		m.lock.beginWork()
 		synced, err := m.session(ctx, j)
 		if ctx.Err() != nil {
 			break
@@ -342,6 +346,8 @@ func (m *Mirror) Run(ctx context.Context) error {
 			m.dropRetiredAlone(j, m.grace)
 		}
 		failures++
+		m.lock.beginWork() // the next session begins with a retry
+		m.lock.endWork()
 		_ = m.outage.untilDue(ctx, func(ctx context.Context) error { // the source gets one more try first
 			m.backOff(ctx, failures)
 			return nil

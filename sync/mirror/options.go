@@ -87,6 +87,10 @@ type Options struct {
 	// Conflicts is how a mirror in ModeBoth talks with its agent about conflicts. If it is nil, or fails with errors.ErrUnsupported,
 	// none are reported, and only local edits get a copy.
 	Conflicts func(context.Context, conflict.Request) ([]conflict.Conflict, error)
+	// MayRun reports whether the host has the restart lock, and asks for it otherwise. Trial waits until it has, and Triggers need the
+	// same function. It is for Run, must not block, and may be nil. See also Mirror.LockUse.
+	MayRun func() bool
+
 	// Await blocks until the source has what was written elsewhere while it was away. Run calls it before each list. It may be nil.
 	Await    func(ctx context.Context) error
 	Triggers *trigger.Runner // nil: none; Run and Once run it
@@ -130,7 +134,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		},
 		wake: make(chan struct{}, 1),
 	}
-	m.rewrites = rewrites{}
+	m.rewrites, m.lock = rewrites{}, newLocker(&o)
 	m.commands = commandLog{triggers: m.o.Triggers}
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)

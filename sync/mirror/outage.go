@@ -271,6 +271,7 @@ func (m *Mirror) dropExpired(ctx context.Context, j *journal.Journal, expired ma
 		return "", err
 	}
 	s.arrivals.open() // nothing comes, but commands ask
+	s.arrivals.alone = true
 	drop := s.removeExpired
 	if m.outage.text != nil {
 		drop = s.renderWithoutExpired

@@ -86,9 +86,10 @@ func (ld *loader) pay(n journal.Record) error {
 // runOwed runs the command if a run is owed. It sets ld.failure.
 func (ld *loader) runOwed(ctx context.Context) error {
 	paths := ld.owed()
-	if len(paths) == 0 {
+	if len(paths) == 0 || !ld.lock.mayRun() {
 		return nil
 	}
+	ld.lock.oweProbe(paths)
 	r := ld.try(ctx, paths)
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -38,6 +38,7 @@ type site struct {
 	todo    *worklist
 	work    *stall.Timer
 	outage  *outage // nil in a preview
+	lock    *locker // nil without Options.MayRun, and unless the session is for Run
 }
 
 // waves reports whether changes wait for their turn.
@@ -52,6 +53,9 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	}
 	if use != forPreview {
 		at.outage = m.outage
+	}
+	if use == forRun {
+		at.lock = m.lock
 	}
 	at.guarded = at.waves() || o.onceFollowsOthers() || o.canRefuse()
 	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}

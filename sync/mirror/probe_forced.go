@@ -14,7 +14,7 @@ import (
 )
 
 // Nothing can refuse a forced step, but it can break the application. So the probe runs afterwards, only to report: in a goroutine of
-// its own, for which no pass waits, and without a verdict.
+// its own, for which no pass waits, and without a verdict. For its use with a restart lock, see lock.go.
 
 const (
 	// unprobedFile exists while that probe has yet to succeed, so that a restart hides no failure.
@@ -95,6 +95,12 @@ func (l *lookout) passed() {
 	})
 }
 
+// isDue reports whether the probe has yet to pass.
+func (l *lookout) isDue() (due bool) {
+	l.change(func() { due = l.due })
+	return due
+}
+
 // setDue needs the lock.
 func (l *lookout) setDue(due bool) {
 	var err error
@@ -121,7 +127,9 @@ func (l *lookout) report(failure error) {
 			l.o.Log.Info("the probe succeeds again", "dir", l.o.Dir)
 		}
 		s.ProbeFails = ""
-		if failure != nil {
+		if failure != nil && l.o.MayRun != nil {
+			s.ProbeFails = fmt.Sprintf("the probe fails: %v; look at the application", failure)
+		} else if failure != nil {
 			s.ProbeFails = fmt.Sprintf("the probe fails after a forced step: %v; look at the application, since such a step is not rolled back", failure)
 		}
 	})
@@ -156,7 +164,7 @@ func (l *lookout) probe(ctx context.Context) {
 	})
 	hold := min(l.o.Hold, DefaultHold) // a longer one is meant for waves
 	between := min(hold/4, time.Second)
-	loads := func(t trigger.Status) bool { return t.Pending && t.LastError == "" }
+	loads := func(t trigger.Status) bool { return t.Pending && (t.LastError == "" || l.o.MayRun != nil) }
 	for ctx.Err() == nil && slices.ContainsFunc(l.o.Triggers.Status(), loads) {
 		pause.For(ctx, between)
 	}

@@ -106,6 +106,9 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	if !live {
 		return rb.restorer.undo(trial)
 	}
+	if runs, err := rb.takeLock(ctx, trial); !runs {
+		return err
+	}
 	paths := undoPaths(trial)
 	if len(rb.o.Trial) > 0 { // else the configuration changed in between: what is there stays
 		r := rb.loader.try(ctx, paths)

@@ -306,6 +306,9 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 		}
 	}
 	if len(o.Trial) > 0 && !t.passed.Has(progress.TestCommand) {
+		if !s.lock.mayRun() {
+			return stillOpen
+		}
 		if r := s.loader.try(ctx, nil); r.Err != nil {
 			return refusalOf(fmt.Sprint("its command fails: ", r.Err), progress.FailureCommand, string(r.Output))
 		}

@@ -24,6 +24,9 @@ func newStepper(at site, gate *step.Gate, dir step.Directory) *step.Stepper {
 			return layout.CheckName(path) == "" && at.filter.Takes(path) && !record.Reserved(o.absolute(path))
 		},
 	}
+	if at.lock != nil {
+		stepping.MayRun = at.lock.mayRun
+	}
 	if c, ok := at.src.(Composer); ok {
 		stepping.Composer = composition{at, c}
 	}

@@ -82,9 +82,11 @@ func (s *session) awaitValue(ctx context.Context, box *inbox, ended chan error) 
 	s.report("")
 	box.Placed()
 	for s.staysRootless() {
+		s.lock.beginWork()
 		if err := s.trySettings(ctx); err != nil {
 			return err
 		}
+		s.lock.endWork()
 		wait := rootCheckEvery
 		if s.settings.undecided() {
 			wait = watchWait

@@ -13,6 +13,9 @@ import (
 	"syncagent/crdtstore/fault"
 )
 
+// askAgain is the time between two calls of Options.MayRun for a command that is due.
+const askAgain = 100 * time.Millisecond
+
 // Run runs commands as changes come, until ctx ends. It then kills what still runs, waits for it and returns nil.
 func (r *Runner) Run(ctx context.Context, done Done) error {
 	defer r.join(done, r.triggers...)()
@@ -87,6 +90,9 @@ func (r *Runner) loop(ctx context.Context, t *state) {
 		wait := forever
 		if ok {
 			wait = time.Until(at)
+		}
+		if wait <= 0 && r.o.MayRun != nil && !r.o.MayRun() {
+			wait = askAgain
 		}
 		if wait <= 0 {
 			_ = r.runOnce(ctx, t, runs, true) // the status has the error

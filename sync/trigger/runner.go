@@ -35,6 +35,8 @@ type Options struct {
 	Unread bool
 	Round  *Round // of the mirrors of this process; nil: there is only this one
 	Log    *slog.Logger
+	// MayRun reports whether Run may start a command now. It is asked again until it says so, must not block, and may be nil.
+	MayRun func() bool
 }
 
 // Unread is the name under which changes are recorded for triggers whose files could not be read. No file has it.

@@ -81,6 +81,7 @@ type Options struct {
 	Once         bool         // the session ends when everything is done
 	Commands     string       // names the commands that can refuse a change
 	Work         *stall.Timer // of the mirror
+	MayRun       func() bool  // reports whether the host has its restart lock; nil: it needs none
 	// Running is mirror.Options.Running.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 }
@@ -264,6 +265,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	}
 	if refusal == "" {
 		refusal = s.refusalWhileDelayed(&all, whole)
+	}
+	if refusal == "" {
+		refusal = s.refusalWithoutLock(&all, whole)
 	}
 	s.split = len(all.change) > 0 && s.hidesPartOfChange()
 	if why := s.Held(); why != "" {
