@@ -183,10 +183,11 @@ func (a *Admin) signers() []ed25519.PrivateKey {
 	return append([]ed25519.PrivateKey{a.Key}, a.cosigners...)
 }
 
-// Applied notes that a policy is in force: tokens name it, and a copy goes beside the configuration, if there is one.
+// Applied notes that a policy is in force: tokens name it, and a copy goes beside the configuration of a host that has a first policy.
+// On any other host, the copy would let the agent found an empty network after it has lost its data.
 func (a *Admin) Applied(env *cli.Env, signed []byte) {
 	a.policy, _ = acl.ParseSigned(signed) // the agent has parsed it
-	if a.Config == nil {
+	if a.Config == nil || !a.Config.hasFirstPolicy() {
 		return
 	}
 	if err := userfile.Write(a.Config.PolicyFile(), signed, 0o644); err != nil {

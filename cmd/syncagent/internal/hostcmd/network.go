@@ -27,6 +27,7 @@ type LocalConfig interface {
 	Path() string
 	AdminKeyFile() string
 	PolicyFile() string
+	hasFirstPolicy() bool       // in its settings, or in PolicyFile
 	token() (*acl.Token, error) // with which the host joined
 	tokenAddresses(ctx context.Context, env *cli.Env, given []string) []string
 	onlyLoopback() bool // no other host is meant to reach this one

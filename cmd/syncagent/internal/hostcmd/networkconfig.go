@@ -91,6 +91,10 @@ type hostConfig struct{ *config.Config }
 
 func (cfg hostConfig) Path() string { return cfg.File }
 
+func (cfg hostConfig) hasFirstPolicy() bool {
+	return cfg.FirstPolicy != "" || len(userfile.Existing(cfg.PolicyFile())) > 0
+}
+
 func (cfg hostConfig) token() (*acl.Token, error) { return LoadToken(*cfg.Config) }
 
 func (cfg hostConfig) onlyLoopback() bool { return len(cfg.Announce) == 0 && !anyRemote(cfg.Listen) }
