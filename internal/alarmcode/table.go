@@ -284,8 +284,8 @@ var (
 	})
 	APIBusy = define(Kind{
 		Code:   "api-busy",
-		Means:  "the API is at one of its limits, and refuses further requests or watches",
-		Detail: "Only `syncagent status` on that host shows this alarm",
+		Means:  "the API is at one of its limits, and refuses further requests, watches or connections",
+		Detail: "For requests and watches, only `syncagent status` on that host shows this alarm",
 		Hint:   "stop the program of the caller that the message names, or raise the limit",
 	})
 	TriggerFiles = define(Kind{
@@ -367,9 +367,9 @@ var (
 	})
 	MirrorUnchecked = define(Kind{
 		Code:   "mirror-unchecked",
-		Means:  "the check of a mirror or template could not see the new files, and ran on the old ones",
+		Means:  "a mirror or template of 0.7.0 or earlier has put files in place that its check could not see",
 		Detail: "`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
-		Hint:   "set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED",
+		Hint:   "run the check by hand; once the mirror runs a later release, the next change that passes the check ends the alarm",
 	})
 	Services = define(Kind{
 		Code:  "services",
