@@ -142,7 +142,7 @@ func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Versio
 	answers, err := s.agent().Known(ctx, asked)
 	lifetimes := make(map[string]mirror.Lifetime, len(answers))
 	for i, a := range answers {
-		l := mirror.Lifetime{Expires: timeOf(a.GetExpires())}
+		l := mirror.Lifetime{Expires: timeOf(a.GetExpires()), Extends: a.GetExtends()}
 		l.RenewedAs, _, _ = record.ParseVersion(a.GetRenewedAs()) // empty is none
 		if a.GetDeleted().GetExpires() == nil {                   // else it stands for a value that has expired
 			l.Deleted, _, _ = record.ParseVersion(a.GetDeleted().GetVersion())

@@ -40,3 +40,38 @@ func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
 		}
 	}
 }
+
+// A template that starts between two heartbeats has not seen the earlier one.
+func TestLifetimeSaysWhetherAValueExtendsItsPredecessor(t *testing.T) {
+	_, store := ownStore(t, "me / rw")
+	awaitJudged(t, store)
+	ends := time.Now().Add(time.Hour)
+	later := ends.Add(time.Minute)
+	for _, op := range []crdtstore.Op{
+		{Path: "/p/beats", Value: []byte("1"), Expires: ends}, {Path: "/p/beats", Value: []byte("2"), Expires: later},
+		{Path: "/p/first", Value: []byte("1"), Expires: ends},
+		{Path: "/p/same-end", Value: []byte("1"), Expires: ends}, {Path: "/p/same-end", Value: []byte("2"), Expires: ends},
+		{Path: "/p/limited", Value: []byte("1")}, {Path: "/p/limited", Value: []byte("2"), Expires: ends},
+		{Path: "/p/back", Value: []byte("1"), Expires: ends}, {Path: "/p/back", Delete: true}, {Path: "/p/back", Value: []byte("2"), Expires: later},
+	} {
+		write(t, store, op)
+	}
+	files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(t.TempDir(), quiet())).Files()
+	source, versions := Source{direct: kv.NewDirect(files)}, map[string]record.Version{}
+	_, err := source.List(t.Context(), "/p", func(f mirror.File) error {
+		versions[f.Path] = f.Version
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lifetimes, err := source.Lifetimes(t.Context(), versions)
+	if err != nil || len(lifetimes) != 5 {
+		t.Fatal(lifetimes, err)
+	}
+	for path, l := range lifetimes {
+		if l.Extends != (path == "/p/beats") {
+			t.Errorf("%s: %+v", path, l)
+		}
+	}
+}

@@ -313,3 +313,16 @@ func (n snapshot) Lifetime(path string, v record.Version) (expires, renewed time
 	}
 	return series.Expires, series.Renewed(), as
 }
+
+// Extends reports whether the series of a version has replaced a value that had not expired yet, and expires later.
+func (n snapshot) Extends(path string, v record.Version) bool {
+	if !n.store.tracks(path) {
+		return false
+	}
+	series, known := n.store.renewals.Find(path, v)
+	if !known {
+		return false
+	}
+	before, err := n.Before(path, series.First)
+	return err == nil && before.Expires.After(series.First.HLC.Time()) && series.Expires.After(before.Expires)
+}

@@ -13196,7 +13196,9 @@ type KnownResponse_Answer struct {
 	Renewed *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	// Only with these headers: the path shows this other version, which has the same bytes and mode, and both have a TTL. For a caller
 	// that still has the version in a file, that is a renewal.
-	RenewedAs     string `protobuf:"bytes,22,opt,name=renewed_as,json=renewedAs,proto3" json:"renewed_as,omitempty"`
+	RenewedAs string `protobuf:"bytes,22,opt,name=renewed_as,json=renewedAs,proto3" json:"renewed_as,omitempty"`
+	// Only with these headers: the path shows this version, which has replaced one that had not expired yet, and expires later than that.
+	Extends       bool `protobuf:"varint,24,opt,name=extends,proto3" json:"extends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13320,6 +13322,13 @@ func (x *KnownResponse_Answer) GetRenewedAs() string {
 		return x.RenewedAs
 	}
 	return ""
+}
+
+func (x *KnownResponse_Answer) GetExtends() bool {
+	if x != nil {
+		return x.Extends
+	}
+	return false
 }
 
 type ErasureAnswer_Obstacle struct {
@@ -13572,7 +13581,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xbc\x05\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xd6\x05\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
 	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1ak\n" +
@@ -13580,7 +13589,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
-	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xbd\x03\n" +
+	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xd7\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -13596,7 +13605,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
 	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x1d\n" +
 	"\n" +
-	"renewed_as\x18\x16 \x01(\tR\trenewedAs\"\xed\x02\n" +
+	"renewed_as\x18\x16 \x01(\tR\trenewedAs\x12\x18\n" +
+	"\aextends\x18\x18 \x01(\bR\aextends\"\xed\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +

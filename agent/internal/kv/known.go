@@ -102,6 +102,7 @@ func addLifetime(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string,
 		return nil
 	}
 	expires, renewed, as := r.Lifetime(path, v)
+	answer.Extends = shown && r.Extends(path, v)
 	if !as.IsZero() {
 		answer.RenewedAs = as.String()
 	}
@@ -130,6 +131,7 @@ type (
 	}
 	renewals interface {
 		Lifetime(path string, v record.Version) (expires, renewed time.Time, as record.Version)
+		Extends(path string, v record.Version) bool
 	}
 	rollouts interface {
 		ByRollout(path string, v record.Version) (bool, error)

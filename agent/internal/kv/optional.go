@@ -67,6 +67,11 @@ func (s sharedSnapshot) Lifetime(path string, v record.Version) (expires, renewe
 	return time.Time{}, time.Time{}, record.Version{}
 }
 
+func (s sharedSnapshot) Extends(path string, v record.Version) bool {
+	inner, ok := s.Snapshot.(renewals)
+	return ok && inner.Extends(path, v)
+}
+
 func (s sharedSnapshot) Revoked(path string, v record.Version) (bool, error) {
 	if inner, ok := s.Snapshot.(revocations); ok {
 		return inner.Revoked(path, v)
