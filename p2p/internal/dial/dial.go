@@ -174,6 +174,7 @@ func (d *Dialer) Run(ctx context.Context) {
 		due, next = p.begin(bootstrap, connected, time.Now())
 		next = min(next, pause.ToBeat(lookEvery))
 		for _, a := range due {
+			d.logAttempt(ctx, a, p.pace(a.turn, len(connected)))
 			running.Go(func() {
 				select {
 				case results <- d.try(ctx, a):
@@ -182,6 +183,19 @@ func (d *Dialer) Run(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// logAttempt says why an attempt begins now. Only Run calls it, which owns the state of the attempt.
+func (d *Dialer) logAttempt(ctx context.Context, a attempt, pace string) {
+	if !d.o.Log.Enabled(ctx, slog.LevelDebug) {
+		return
+	}
+	var paused time.Duration
+	if !a.state.last.IsZero() {
+		paused = a.state.began.Sub(a.state.last).Round(time.Millisecond)
+	}
+	d.o.Log.Debug("dialling", "addr", cmp.Or(a.Text, a.ID.String()), "why", string(a.why), "pace", pace, "knock", a.knocks,
+		"failures", a.state.fails, "refused", !d.o.Gate.RefusingSince(a.Peer()).IsZero(), "unproven", a.rare, "paused", paused)
 }
 
 // list tells the plan which other members the book has. Each that connects brings its record.

@@ -59,6 +59,21 @@ func (p *plan) limit(t turn, connected int) limit {
 	return l
 }
 
+// pace says in the log what has decided when an attempt of a turn begins, besides the pause after the last one.
+func (p *plan) pace(t turn, connected int) string {
+	switch {
+	case t == atOnce:
+		return "at-once"
+	case p.load.rush:
+		return "rush"
+	case p.isSettled(connected):
+		return "settled"
+	case p.isPaced(connected):
+		return "paced"
+	}
+	return "free"
+}
+
 func (p *plan) isSettled(connected int) bool {
 	return p.size() > pacedAbove && connected >= min(settledFrom, p.wantedLinks())
 }

@@ -56,6 +56,7 @@ type state struct {
 // attempt is one try to connect to a peer.
 type attempt struct {
 	peeraddr.Target
+	why    reason
 	addrs  []ma.Multiaddr
 	ways   ways
 	blinds int  // blind dials of this outage

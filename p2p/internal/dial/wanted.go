@@ -32,6 +32,33 @@ const (
 	bootstrapGap = 500 * time.Millisecond
 )
 
+// reason says in the log why a peer is dialled. Each is a row of the table in docs/design-network.md.
+type reason string
+
+const (
+	asBootstrap reason = "bootstrap"
+	asNeeded    reason = "needed"
+	asLostLast  reason = "lost-last"
+	asLink      reason = "link"
+	asLost      reason = "lost"
+	asStandIn   reason = "stand-in"
+)
+
+// reasonFor returns the first row that fits a member, which may be one of the lostFew.
+func reasonFor(m member, isLost, isLostLast bool) reason {
+	switch {
+	case m.needed:
+		return asNeeded
+	case isLostLast:
+		return asLostLast
+	case m.isLink:
+		return asLink
+	case isLost:
+		return asLost
+	}
+	return asStandIn
+}
+
 // member is another member.
 type member struct {
 	id      peer.ID
@@ -90,6 +117,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 			a.turn = lostLast
 			lost++
 		}
+		a.why = reasonFor(m, isLost, a.turn == lostLast)
 		mayAnswer := st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero()
 		switch {
 		case a.rare:
@@ -188,6 +216,7 @@ func (p *plan) wantedAddresses(bootstrap []peeraddr.Target, connected map[peer.I
 		}
 		a.state = p.state(a.Text, now, 0)
 		a.turn = atOnce
+		a.why = asBootstrap
 		fails = fails || a.state.fails > 0
 		twice := a.state.seemsOff(now) && !p.isPaced(len(connected)) && p.isDialledAsLink(a)
 		putOff := len(connected) > 0 && p.putsOff(a.state, now)

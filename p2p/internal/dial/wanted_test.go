@@ -1,6 +1,7 @@
 package dial
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -163,5 +164,28 @@ func TestBusyNetworkSparesFurtherBootstrapHosts(t *testing.T) {
 		if dialled := slices.ContainsFunc(due, func(a attempt) bool { return a.Addr != nil }); dialled != c.want {
 			t.Errorf("%+v: dialled is %t", c, dialled)
 		}
+	}
+}
+
+func TestEachAttemptHasTheReasonOfItsRow(t *testing.T) {
+	p := newPlan(connections, links, func(peer.ID) time.Time { return time.Time{} })
+	p.others = 250
+	p.members = []member{{id: "needed", needed: true, isLink: true}, {id: "link", isLink: true}, {id: "other"}}
+	want := map[peer.ID]reason{"hub": asBootstrap, "needed": asNeeded, "link": asLink, "other": asStandIn}
+	for i := range lostFew + 1 {
+		id := peer.ID(rune('a' + i))
+		p.members = append(p.members, member{id: id, met: 1, proof: proven})
+		p.state(string(id), time.Now(), 0).fails = 1 // so it leaves room for a stand-in
+		want[id] = asLostLast
+		if i == lostFew {
+			want[id] = asLost
+		}
+	}
+	got := map[peer.ID]reason{}
+	for _, a := range p.wanted([]peeraddr.Target{{ID: "hub", Text: "hub:7424"}}, nil, time.Now()) {
+		got[a.ID] = a.why
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
