@@ -22,6 +22,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
+	"syncagent/internal/mesh"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
@@ -33,7 +34,7 @@ import (
 )
 
 const (
-	defaultConnections = 64
+	defaultConnections = mesh.Full
 	defaultLinks       = 6 // about as many other hosts choose this one
 	stopTimeout        = 1500 * time.Millisecond
 )

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"time"
+
+	"syncagent/internal/mesh"
 )
 
 // In a large network most hosts are not connected to the first ones, and would all dial them at the same moment. But while a host that
@@ -18,10 +20,7 @@ import (
 // A follower does not see the hosts that take the change, and would not miss one that dies of it. So the first host, which asks all,
 // lists those that take part. This roll is not signed: it changes whom a host asks and waits for, but adds nothing to the hosts that have passed.
 
-const (
-	meshed    = 64 // with up to so many other members, all hosts are connected, and nobody follows
-	maxGuides = 4  // hosts that one look tries before it asks the first ones
-)
+const maxGuides = 4 // hosts that one look tries before it asks the first ones
 
 // News is what a host passes on about exactly the change, the steps and the tests of the asking host.
 type News struct {
@@ -44,7 +43,7 @@ type following struct {
 func (id ID) short() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
 // Follows reports whether the last Members were so many that Look makes use of News and passes.
-func (t *Turn) Follows() bool { return t.members > meshed }
+func (t *Turn) Follows() bool { return mesh.IsPartial(t.members) }
 
 // Roll returns the hosts that took part when the first one took the change, by the first eight bytes of their IDs, in ascending order.
 // It is empty if that is not known yet. Nobody may change it.
