@@ -53,7 +53,7 @@
 //	alarms.go      derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
 //	kept.go        has the store keep the versions that mirrors run
 //	copies*.go     asks the mirrors which versions they have, for an erasure
-//	silence.go     decides when an expired value may leave a template, by contacts.go, left.go and silence_far.go
+//	silence.go     decides when an expired value may leave a template, by contacts.go, left.go, silence_census.go and silence_far.go
 //	renewed.go     translates between the versions of a renewed value
 //
 // # Waves
