@@ -104,7 +104,8 @@ func (s *state) doing() apiv1.MirrorActivity_Doing {
 		return apiv1.MirrorActivity_DOING_PROBING
 	case slices.ContainsFunc(s.unsettled, isOpen), slices.ContainsFunc(s.triggers, (*apiv1.Trigger).GetPending):
 		return apiv1.MirrorActivity_DOING_RELOADING
-	case s.status.GetWaits() != "", s.word() != mirror.StateSyncing:
+	case s.word() != mirror.StateSyncing:
+	case s.gate != nil && !s.gate.last.Take: // the status would say that it waits until the end of its check
 	case s.gate != nil && s.gate.Tests&testsCheck != 0:
 		return apiv1.MirrorActivity_DOING_CHECKING
 	default:

@@ -112,14 +112,14 @@ var waveReason = lazyregexp.New(`^` + progress.WaitsForTurn + `: (.*?) \((step \
 func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []string) {
 	var reason, step, waitsFor string
 	var busy []*apiv1.HostProgress
-	others := false // a host is neither there nor busy
+	stuck := false // a host has a reason not to be busy, so further steps may follow
 	for _, h := range hosts {
 		switch {
 		case h.GetStage() >= goal || h.GetUnmirrored():
 		case h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED:
 			busy = append(busy, h)
 		default:
-			others = true
+			stuck = stuck || h.GetWaiting() != "" || h.GetError() != ""
 			reason = cmp.Or(reason, ownReason(h))
 			if m := waveReason.FindStringSubmatch(h.GetWaiting()); m != nil && step == "" {
 				waitsFor, step = m[1], m[2]
@@ -136,7 +136,7 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []
 		return parts
 	case step != "":
 		doing = step + ": " + doing
-	case l.inWaves && !others:
+	case l.inWaves && !stuck:
 		doing = "last step: " + doing
 	}
 	return append(parts, doing)

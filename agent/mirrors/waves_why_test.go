@@ -1,0 +1,43 @@
+package mirrors
+
+import (
+	"testing"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
+	for _, c := range []struct {
+		reads, want string
+		shares      bool
+	}{
+		{"/app", "secret", true},
+		{"/app/open", "", true},
+		{"/", "", false},
+	} {
+		refuser := state{
+			status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateIncomplete), LastOutput: "secret"},
+			last:   progress.Verdict{Result: progress.ResultRefused},
+			gate:   &gateState{waveSettings: waveSettings{ShareOutput: c.shares}, aside: &gateState{}},
+		}
+		got := explain([]state{refuser}, []string{"/app/open/a"}, func(path string) bool { return record.Covers(c.reads, path) }).GetActivity()
+		if got.GetOutput() != c.want || got.GetOutputWithheld() != (c.want == "") {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
+	for taken, want := range map[bool]apiv1.MirrorActivity_Doing{false: apiv1.MirrorActivity_DOING_UNSPECIFIED, true: apiv1.MirrorActivity_DOING_CHECKING} {
+		s := state{
+			status: &apiv1.Mirror{State: string(mirror.StateSyncing), Waits: "it has just come"},
+			gate:   &gateState{waveSettings: waveSettings{Tests: testsCheck}, last: decision{Turn: mirror.Turn{Take: taken}}},
+		}
+		if got := s.doing(); got != want {
+			t.Errorf("taken: %v: %v, want %v", taken, got, want)
+		}
+	}
+}
