@@ -27,6 +27,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/inforce"
+	"syncagent/internal/lockadvice"
 	"syncagent/internal/mesh"
 	"syncagent/internal/shell"
 )
@@ -69,18 +70,20 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	if s.GetPolicySerial() == 0 {
 		return true // there is an alarm
 	}
-	policy, err := inforce.Ask(ctx, func(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
+	show := func(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
 		shown, err := client.Policy.Show(ctx, connect.NewRequest(r))
 		if err != nil {
 			return nil, err
 		}
 		return shown.Msg, nil
-	}, &apiv1.ShowRequest{Paths: []string{"/"}})
+	}
+	policy, err := inforce.Ask(ctx, show, &apiv1.ShowRequest{Paths: []string{"/"}})
 	if err != nil {
 		d.fail("policy", "", "%s", kv.ErrorOf(err).Message)
 		return true
 	}
 	d.policy(s, policy)
+	d.locks(ctx, s, show)
 	return true
 }
 
@@ -296,4 +299,22 @@ func (d *diagnosis) policy(s *apiv1.StatusResponse, p *inforce.Policy) {
 		return
 	}
 	d.ok("policy", "serial %d, %d members, %d may read everything", p.Serial, len(p.Members()), readers)
+}
+
+// locks checks that the policy lets this host take the restart locks of its mirrors.
+func (d *diagnosis) locks(ctx context.Context, s *apiv1.StatusResponse, show inforce.Show) {
+	checked := map[string]bool{"": true}
+	for _, m := range s.GetMirrors() {
+		lock := m.GetRestartLock()
+		if checked[lock] {
+			continue
+		}
+		checked[lock] = true
+		warning, hint, err := lockadvice.OfHost(ctx, show, lock, s.GetPeerId())
+		if err != nil {
+			d.fail("lock", "", "%s", kv.ErrorOf(err).Message)
+		} else if warning != "" {
+			d.fail("lock", hint, "%s", warning)
+		}
+	}
 }

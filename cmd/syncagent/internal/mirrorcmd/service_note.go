@@ -42,8 +42,13 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target strin
 		if m != nil && noteOutcome(env, s, m, ownTriggers(cmd, r, m), awaitsCommand) {
 			return nil
 		}
-		if m != nil && awaitsCommand && m.GetWaits() == "" && !given("probe") { // waves and probes take their time on purpose
+		waits := m.GetWaits() != "" || m.GetLockWait() != ""
+		if m != nil && awaitsCommand && !waits && !given("probe") { // waves, locks and probes take their time on purpose
 			limit = commandWait
+		}
+		if time.Since(start) > limit && m.GetLockWait() != "" {
+			env.Note("%s runs, and %s", s.Unit(), m.GetLockWait())
+			return nil
 		}
 		if time.Since(start) > limit {
 			env.Note("%s runs; `syncagent status` shows its state", s.Unit())

@@ -95,7 +95,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	changes := showPlan(ctx, env, policy, groups, running, &file)
 	warnOfUnreadable(env, policy, &file)
 	warnOfLockRules(ctx, env, policy, &file)
-	warnOfStopped(ctx, env, running, &file)
+	reports := askReports(ctx, env)
+	warnOfEarlierReleases(env, reports, running.hosts, &file)
+	warnOfStopped(env, reports, running, &file)
 	if o.dryRun {
 		for _, rule := range rules {
 			env.Note("would add to the policy: %s", rule)

@@ -14,20 +14,25 @@ import (
 	"syncagent/cmd/syncagent/internal/services"
 )
 
-// warnOfStopped names the services of a file that do not run on some hosts, and says whether the file starts them.
-func warnOfStopped(ctx context.Context, env *cli.Env, running runningFiles, file *services.File) {
+// askReports returns the reports of the hosts that answer, by peer ID.
+func askReports(ctx context.Context, env *cli.Env) map[string]*apiv1.HostReport {
 	question := &apiv1.HostsRequest{Timeout: durationpb.New(2 * time.Second)}
 	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, question)
 	if err != nil {
 		env.Warn("cannot tell whether this file starts services that were stopped: %v", err)
 	}
-	stopped := map[string][]string{}
+	reports := map[string]*apiv1.HostReport{}
 	for _, h := range answer.GetHosts() {
-		stopped[h.GetPeerId()] = h.GetReport().GetStoppedServices()
+		reports[h.GetPeerId()] = h.GetReport()
 	}
+	return reports
+}
+
+// warnOfStopped names the services of a file that do not run on some hosts, and says whether the file starts them.
+func warnOfStopped(env *cli.Env, reports map[string]*apiv1.HostReport, running runningFiles, file *services.File) {
 	staying, starting := map[string][]string{}, map[string][]string{} // hosts, by unit
 	for _, h := range running.hosts {
-		names := stopped[h.Key.String()]
+		names := reports[h.Key.String()].GetStoppedServices()
 		if len(names) == 0 {
 			continue
 		}
