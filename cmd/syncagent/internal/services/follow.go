@@ -30,6 +30,9 @@ var (
 // firstInterval is lookInterval while a new host waits for its policy.
 const firstInterval = 200 * time.Millisecond
 
+// lockInterval is lookInterval while a trial waits for a restart lock. The agent forgets a wish that is not repeated.
+const lockInterval = time.Second
+
 // Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. This loop follows
 // what changes beside them: the groups of the host, and the services that are made by hand.
 func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
@@ -43,17 +46,20 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 	defer func() { running.stop(context.Cause(ctx)) }()
 	left := &leftovers{agent: client}
 	defer left.close()
+	locks := &gate{ctx: ctx, env: env}
 	started, logged := false, ""
 	for {
 		var groups []string
-		known := false
+		known, waitsForLock := false, false
 		var unseen error // why leftovers may be missing from the status
 		err := withHost(ctx, env, func(h *host) error {
 			groups, known = h.groups, true
 			err := h.follow(ctx, !started)
+			waitsForLock = h.Waits != nil
 			unseen = left.look(ctx, &h.memory)
 			return err
 		})
+		_ = releaseUnused(ctx, env, locks) // the next look repeats it
 		started = started || err == nil
 		err = cmp.Or(err, unseen)
 		if err != nil && ctx.Err() == nil && err.Error() != logged {
@@ -63,7 +69,7 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 		// A new host waits for its groups, so that its first fill has them. With any other error the mirror runs to report it.
 		waits := errors.Is(err, errNoAgent) || errors.Is(err, errNoMember)
 		if running == nil && !waits || running != nil && known && !slices.Equal(groups, running.groups) {
-			running, err = startFollower(ctx, env, client, log, groups, running)
+			running, err = startFollower(ctx, env, client, mirrors.Setup{Log: log}, groups, running)
 			if err != nil {
 				return err
 			}
@@ -71,6 +77,9 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 		interval, ended := firstInterval, (<-chan struct{})(nil)
 		if running != nil {
 			interval, ended = lookInterval, running.ended
+		}
+		if waitsForLock {
+			interval = min(interval, lockInterval)
 		}
 		select {
 		case <-time.After(interval):
@@ -93,7 +102,7 @@ type follower struct {
 
 // startFollower starts the mirror in place of the one before, which may be nil. That one reports until the agent knows the new one, so
 // that `services apply --wait` always finds this host.
-func startFollower(ctx context.Context, env *cli.Env, client *client.Client, log *slog.Logger, groups []string, before *follower) (*follower, error) {
+func startFollower(ctx context.Context, env *cli.Env, client *client.Client, setup mirrors.Setup, groups []string, before *follower) (*follower, error) {
 	before.stop(mirrors.ErrSuperseded)
 	if err := writeState(followedFile, followed{Groups: append([]string{}, groups...)}); err != nil {
 		return nil, err
@@ -114,7 +123,7 @@ func startFollower(ctx context.Context, env *cli.Env, client *client.Client, log
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
 		Timeout: config.Duration(3 * maxStart), Waves: followerWaves, Hold: config.Duration(hold),
 	}
-	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend}
+	setup.StateDir, setup.Service, setup.Amend = filepath.Join(StateDir, "journal"), api.FollowerName, amend
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {
 		return nil, err

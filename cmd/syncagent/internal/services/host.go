@@ -67,6 +67,7 @@ func (h *host) resume(ctx context.Context) (err error) {
 
 // stay reports why nothing can change.
 func (h *host) stay(why error) error {
+	h.Waits = nil
 	h.NotRun = "the services stay as they are: " + brief(why)
 	return errors.Join(why, writeState(reportFile, h.report))
 }

@@ -59,6 +59,7 @@ type testHost struct {
 	policy  []byte
 	state   string   // of all units
 	history [][]byte // of the copy for @web, the newest first
+	locks   testLocks
 }
 
 // newHost returns the host web1, in the group @web, or with invited a host that has the invitation of that name.
@@ -87,7 +88,7 @@ func newHost(t *testing.T, invited string) *testHost {
 
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.PolicyShowProcedure, connect.NewUnaryHandler(apiv1connect.PolicyShowProcedure, h.show))
-	mux.Handle(apiv1connect.MirrorsReportMirrorProcedure, connect.NewUnaryHandler(apiv1connect.MirrorsReportMirrorProcedure, ended))
+	mux.Handle(apiv1connect.MirrorsReportMirrorProcedure, connect.NewUnaryHandler(apiv1connect.MirrorsReportMirrorProcedure, h.reportMirror))
 	mux.Handle(apiv1connect.KVHistoryProcedure, connect.NewUnaryHandler(apiv1connect.KVHistoryProcedure, h.versions))
 	h.env = cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
 	h.env.ConfigFile, h.env.Socket = h.cfg.File, clitest.Serve(t, mux)
@@ -132,10 +133,6 @@ func (h *testHost) versions(context.Context, *connect.Request[apiv1.HistoryReque
 		r.Entries = append(r.Entries, &apiv1.Entry{Value: value})
 	}
 	return connect.NewResponse(r), nil
-}
-
-func ended(context.Context, *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
-	return connect.NewResponse(&apiv1.ReportMirrorResponse{}), nil
 }
 
 func (h *testHost) verdict(mirror.StateDir) (t mirror.SettingsTrial, _ error) {

@@ -50,8 +50,17 @@ func Check(ctx context.Context, env *cli.Env) error {
 }
 
 // Make is the command of the follower's mirror. It changes the services to those of the mirrored file, or fails and leaves the host as
-// it was.
+// it was. It has to wait for a restart lock only if something has changed since the gate has looked.
 func Make(ctx context.Context, env *cli.Env) error {
+	for {
+		err := makeOnce(ctx, env)
+		if !isWait(err) || !pause.For(ctx, lockInterval) {
+			return err
+		}
+	}
+}
+
+func makeOnce(ctx context.Context, env *cli.Env) error {
 	return withHost(ctx, env, func(h *host) error {
 		inForce := remembered(h.InForce)
 		s, groups, err := h.accept(publishedDir(), h.groups, true)
@@ -75,7 +84,7 @@ func (h *host) isNew() bool {
 
 // refuse notes why a file is refused, if it is.
 func (h *host) refuse(err error) error {
-	if err != nil {
+	if err != nil && !isWait(err) {
 		h.Refusal = brief(err)
 	}
 	return err
@@ -124,6 +133,7 @@ func (h *host) groupsAmong(groups []string) []string {
 // follow keeps the services equal to those of the file in force while groups, name and services made by hand change, and notes what
 // keeps them from that. With startAll it also starts unchanged ones.
 func (h *host) follow(ctx context.Context, startAll bool) error {
+	h.Waits = nil
 	inForce := remembered(h.InForce)
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
@@ -136,6 +146,9 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	}
 	if err == nil && inForce != nil {
 		err = h.catchUp(ctx, all)
+	}
+	if isWait(err) { // the report has it, and the next look tries again
+		err = nil
 	}
 	for i := range h.Refused.New {
 		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused.New[i]))
@@ -185,7 +198,7 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 		return h.change(ctx, staying, true, func() {})
 	}
 	err := h.change(ctx, want, true, func() { h.Refused = refusal{} })
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !isWait(err) {
 		h.Refused = change
 	}
 	return err

@@ -83,6 +83,8 @@ func definitionsHere(status *apiv1.StatusResponse) (all []Definition, missing *f
 	case r.NotRun != "":
 		return nil, &failure{brief: r.NotRun}, true
 	case inForce != nil:
+	case m.GetLockWait() != "":
+		return nil, &failure{brief: m.GetLockWait()}, false
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
 		return nil, &failure{cmp.Or(r.Refusal, "they are being made"), strings.Join(m.GetNotes(), "\n")}, false
 	case state == mirror.StateOK && m.GetFiles() == 0:
@@ -187,6 +189,9 @@ func (d *Definition) notReady(status *apiv1.StatusResponse) (missing *failure, b
 	triggers := slices.DeleteFunc(slices.Clone(status.GetTriggers()), func(t *apiv1.Trigger) bool { return t.GetPath() != prefix })
 	mirrors.CompleteStatus(m, triggers)
 	state, waits := mirror.State(m.GetState()), m.GetWaits() != ""
+	if why := m.GetLockWait(); why != "" && m.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED {
+		return &failure{brief: fmt.Sprintf("%s: %s", d, why)}, false
+	}
 	switch {
 	case state == mirror.StateOK, m.GetFiles() > 0 && (state == mirror.StateHeld || state == mirror.StateSyncing && waits):
 	case state == mirror.StateStarting, state == mirror.StateSyncing:

@@ -78,6 +78,8 @@ type refusal struct {
 type report struct {
 	NotRun  string `json:"not_run,omitempty"` // why the units do not follow the file in force in full
 	Refusal string `json:"refusal,omitempty"` // why the last file was refused
+
+	Waits *waitError `json:"waits,omitempty"` // why the last trial has not begun; nil: it has
 }
 
 // followed names the groups whose copies the mirror takes at present.

@@ -3,6 +3,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,11 +19,11 @@ import (
 
 // All services that differ between two lists change in one trial:
 //
-//  1. The memory records the trial.
+//  1. The host takes their restart locks, see locks.go. The memory records the trial.
 //  2. The old services stop. Each destination gets a savepoint, and what must not outlive an old service is removed.
 //  3. The new services start. Each tests its own settings and records a verdict, which prove.go reads. For retries, see retry.go.
 //  4. One write of the memory makes them the services of this host. After a refusal, undo.go restores the savepoints instead.
-//  5. The savepoints are removed.
+//  5. The savepoints are removed, and the locks go back.
 //
 // The state is locked throughout. So a process that takes the lock and finds a trial knows that a crash has ended it, and takes it back.
 
@@ -31,6 +32,7 @@ type trial struct {
 	Old    []Definition `json:"old,omitempty"` // that end, or change
 	New    []Definition `json:"new,omitempty"`
 	Frozen []Definition `json:"frozen,omitempty"` // those of Old that stay stopped if the trial is taken back
+	Locks  []string     `json:"locks,omitempty"`  // the restart locks that it holds
 	// Destinations have the savepoints, in the order in which they are made. The first of them are Released.
 	Destinations []string `json:"destinations"`
 	Released     []string `json:"released,omitempty"` // of earlier mirrors, whose marker or journal would halt a new one
@@ -39,7 +41,7 @@ type trial struct {
 
 // newTrial returns the trial that leads from the services of this host to others; nil if they are the same.
 func (m *memory) newTrial(want []Definition) *trial {
-	t := &trial{Old: without(m.Services, want), New: without(want, m.Services)}
+	t := &trial{Old: without(m.Services, want), New: without(want, m.Services), Locks: locksBetween(m.Services, want)}
 	if len(t.Old)+len(t.New) == 0 {
 		return nil
 	}
@@ -81,12 +83,17 @@ func rootOf(destination string) string {
 }
 
 // change makes these the services of this host, or leaves the host as it was. Accept adds to the memory what must change with them. For
-// late, see comesLateTo.
+// late, see comesLateTo. It returns a *waitError if the host lacks a restart lock.
 func (h *host) change(ctx context.Context, want []Definition, late bool, accept func()) error {
+	h.Waits = nil
 	t := h.newTrial(want)
 	if t == nil {
 		accept()
 		return nil
+	}
+	h.Waits = takeLocks(ctx, h.env, t.Locks)
+	if h.Waits != nil {
+		return h.Waits
 	}
 	if err := h.noteFrozen(ctx, t); err != nil {
 		return err
@@ -187,11 +194,15 @@ func (h *host) retire(ctx context.Context, d, heir *Definition) error {
 	if err := state.RemoveLeftovers(func(_ string, expires bool) bool { return expires }); err != nil {
 		return err
 	}
-	target := targetOf(d.From, d.To)
-	if !d.hasShared(target) {
-		target = rootOf(d.To)
+	return mirror.DropGenerations(string(state), d.root()) // they may hold deleted secrets
+}
+
+// root returns the directory of a mirror that has run, or its file if it shares that directory.
+func (d *Definition) root() string {
+	if file := targetOf(d.From, d.To); d.hasShared(file) {
+		return file
 	}
-	return mirror.DropGenerations(string(state), target) // they may hold deleted secrets
+	return rootOf(d.To)
 }
 
 // endTrial finishes the trial, if there is one, and takes it back unless it is decided. It can be repeated after an error or a crash.
@@ -214,9 +225,10 @@ func (h *host) endTrial(ctx context.Context) error {
 			return hidden("a savepoint cannot be removed", err)
 		}
 	}
+	passed := h.passLocks(ctx, t)
 	started := h.makeUnits(ctx, true)
-	if ctx.Err() != nil { // only the trial knows which of the disabled units are frozen
-		return ctx.Err()
+	if err := cmp.Or(ctx.Err(), passed); err != nil { // only the trial knows which of the disabled units are frozen
+		return err
 	}
 	for _, d := range slices.Concat(t.Old, t.New) {
 		if keeperOf(h.Services, d.To) != nil {
@@ -225,6 +237,9 @@ func (h *host) endTrial(ctx context.Context) error {
 		if err := unit.ReportEnd(ctx, h.env, d.Unit(), d.Reported()...); err != nil {
 			return err
 		}
+	}
+	if len(t.Locks) > 0 {
+		_ = releaseLocks(ctx, h.env) // releaseUnused repeats it
 	}
 	h.Trial = nil
 	return errors.Join(started, writeState(memoryFile, h.memory))

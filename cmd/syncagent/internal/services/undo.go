@@ -53,7 +53,7 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 	}
 	h.removeDirs(states)
 	for _, destination := range slices.Backward(stale) {
-		if err := h.reload(ctx, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+		if err := h.reload(ctx, t, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
 			return err
 		}
 	}
@@ -111,13 +111,19 @@ func needsReload(tried mirror.SettingsTrial, restored mirror.Restored) bool {
 
 // reload runs the commands of a destination for its restored files. Either definition may be nil. Those of the refused one run once,
 // since they may be what has failed. Those of the old one are repeated by its service until they succeed.
-func (h *host) reload(ctx context.Context, old, refused *Definition) error {
-	if refused != nil && (old == nil || !old.hasCommandsOf(refused)) {
+//
+// An old service with a restart lock runs them itself, so that it keeps the lock until its probe has passed. A frozen one cannot.
+func (h *host) reload(ctx context.Context, t *trial, old, refused *Definition) error {
+	if refused != nil && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
 		if err := refused.runCommands(ctx); err != nil {
 			h.env.Warn("the command of the refused %s fails with the earlier files, too", refused)
 		}
 	}
-	if old != nil && old.runCommands(ctx) != nil {
+	if old == nil {
+		return ctx.Err()
+	}
+	runsHere := old.Lock() == "" || (findBy(t.Frozen, old.equal) != nil && h.mayRun(ctx, t, old))
+	if !runsHere || old.runCommands(ctx) != nil {
 		return cmp.Or(ctx.Err(), stateOf(old.To).Owe())
 	}
 	return ctx.Err()
