@@ -49,10 +49,13 @@ const (
 )
 
 // extraPackages are those that a test needs beside the system, unless it runs with -short.
-var extraPackages = map[string]string{applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki"}
+var extraPackages = map[string]string{
+	applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki", "TestRestartLock": "etcd-server etcd-client",
+}
 
-// debian12Packages are left out on other releases: docs/etc.md has the paths of PostgreSQL 15, and Debian 11 has no such plugin.
-var debian12Packages = []string{"postgresql", "mariadb-server", "mariadb-plugin-provider-lz4"}
+// debian12Packages are left out on other releases: docs/etc.md has the paths of PostgreSQL 15, Debian 11 has no such plugin, and docs/restart-lock.md
+// needs the openssl of Debian 12.
+var debian12Packages = []string{"postgresql", "mariadb-server", "mariadb-plugin-provider-lz4", "etcd-server", "etcd-client"}
 
 // isDebian12 reports whether the hosts run the release for which the documents give paths and units.
 func isDebian12() bool {

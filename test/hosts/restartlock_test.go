@@ -1,0 +1,135 @@
+package hosts
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"syncagent/internal/testslow"
+)
+
+const (
+	lockPage = "docs/restart-lock.md"
+	healthy  = "curl -fsS http://localhost:2381/health"
+	etcdctl  = "etcdctl --cacert /root/tls/ca.crt --cert /root/tls/tls.crt --key /root/tls/tls.key --endpoints https://web1:2379,https://web2:2379,https://web3:2379"
+)
+
+// recordRestarts has systemd note when etcd goes down and is up again. A pause makes each start slow enough for restarts to overlap.
+const recordRestarts = `mkdir -p /etc/systemd/system/etcd.service.d
+cat >/etc/systemd/system/etcd.service.d/record.conf <<'END'
+[Service]
+ExecStop=+/bin/sh -c 'date "+%%s%%N down" >>/run/restarts'
+ExecStartPre=/bin/sleep 2
+ExecStartPost=+/bin/sh -c 'date "+%%s%%N up" >>/run/restarts'
+END
+systemctl daemon-reload`
+
+// startClient writes one key after the other until /run/enough exists, and tries each for three seconds.
+const startClient = `cp -r /etc/etcd/tls /root/tls
+cat >/root/client <<'END'
+n=0
+until [ -e /run/enough ]; do
+	n=$((n + 1))
+	if timeout 3 sh -c "until ` + etcdctl + ` --dial-timeout 1s --command-timeout 1s put key$n x; do :; done"; then
+		echo key$n >>/run/written
+	else
+		date "+key$n at %T" >>/run/lost
+	fi
+	sleep 0.3
+done
+END
+systemd-run --unit client sh /root/client`
+
+// TestRestartLock types the page on the guide's fleet, and takes etcd through every cause of a restart while a client writes.
+func TestRestartLock(t *testing.T) {
+	testslow.Mark(t)
+	if !isDebian12() {
+		t.Skip("it needs the etcd and the openssl of Debian 12")
+	}
+	r := network(t, 3, 0)
+	readGuide(r)
+	allHealthy := onEach(threeHosts, healthy)
+	apply := typedAgain(t, lockPage, "syncagent services show")
+	edit := func(script string) {
+		r.run("admin", "cat >edit.sh <<'EDIT'\n"+script+"\nEDIT\nEDITOR='sh edit.sh'\n"+strings.Replace(apply, "--wait all", "--wait all --timeout 5m", 1))
+	}
+	r.read(lockPage,
+		example{begins: "apt install", on: threeHosts, with: map[string]string{"apt install": "dpkg -s"}},
+		example{begins: "syncagent acl admit", on: "admin"},
+		example{begins: "openssl req", on: "admin"},
+		r.entry(`"@etcd":`),
+		r.addEntries(allHealthy),
+		example{begins: "      on_change:", then: allHealthy, adapt: func(lines string) string {
+			r.run("web1", startClient)
+			for name := range strings.FieldsSeq(threeHosts) {
+				r.run(name, recordRestarts)
+			}
+			edit("sed -i /--no-block/d $1; cat >>$1 <<'END'\n" + lines + "END")
+			wantRestarts(r, "the new command", 3)
+			return lines
+		}},
+		example{begins: "sh issue.sh", on: "admin"},
+	)
+	wantRestarts(r, "a renewal", 3)
+
+	renew := typedAgain(t, lockPage, "sh issue.sh")
+	r.run("admin", "sh issue.sh; syncagent import etcd /etcd")
+	r.host("web2").soon("grep down /run/restarts || ! curl -fs http://web1:2381/health || ! curl -fs http://web3:2381/health")
+	r.run("admin", renew)
+	wantRestarts(r, "a second change", 4)
+
+	edit("sed -i 's/systemctl restart etcd/&.service/' $1")
+	wantRestarts(r, "an edit of the services file", 3)
+
+	r.each(onEach(threeHosts, "cp /etc/etcd/tls/tls.crt before.crt"), r.run)
+	r.run("admin", `sh issue.sh; truncate -s 300 etcd/web3-*/tls.crt
+		syncagent rollout start /etcd --from etcd --steps web1,web2,web3 --hold 1s && exit 1 || test $? = 6`)
+	r.each(onEach(threeHosts, "cmp before.crt /etc/etcd/tls/tls.crt"), func(name, script string) string { return r.host(name).soon(script) })
+	wantRestarts(r, "a failed rollout", 4)
+
+	r.run("web1", "touch /run/enough")
+	r.host("web1").soon("! systemctl is-active client")
+	r.run("web1", "if [ -e /run/lost ]; then cat /run/lost; exit 1; fi")
+	r.run("web1", etcdctl+" get --prefix --keys-only key >stored; test -s /run/written; ! grep -vxFf stored /run/written")
+}
+
+// wantRestarts waits until the lock is idle. It fails if two members were down together since the last call, or too few have restarted.
+func wantRestarts(r *reader, cause string, atLeast int) {
+	r.t.Helper()
+	r.host("admin").soon("syncagent ls /locks/etcd --values | grep -c 'idle$' | grep -x 3")
+	type event struct {
+		at   int64
+		host string
+		down bool
+	}
+	var events []event
+	for name := range strings.FieldsSeq(threeHosts) {
+		r.host(name).soon(healthy)
+		for line := range strings.Lines(r.run(name, "touch /run/restarts; cat /run/restarts; rm /run/restarts")) {
+			stamp, what, _ := strings.Cut(strings.TrimSpace(line), " ")
+			at, err := strconv.ParseInt(stamp, 10, 64)
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			events = append(events, event{at, name, what == "down"})
+		}
+	}
+	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	down, restarts := "", 0
+	for _, e := range events {
+		switch {
+		case down != "" && down != e.host:
+			r.t.Fatalf("after %s, %s and %s were down together: %v", cause, down, e.host, events)
+		case e.down:
+			down = e.host
+			restarts++
+		default:
+			down = ""
+		}
+	}
+	if restarts < atLeast {
+		r.t.Errorf("%s has caused %d restarts, want at least %d", cause, restarts, atLeast)
+	}
+}
