@@ -140,7 +140,7 @@ func (h *testHost) verdict(mirror.StateDir) (t mirror.SettingsTrial, _ error) {
 	defer h.mu.Unlock()
 	t.Verdict.Result = progress.ResultPassed
 	if h.state != "ok" {
-		t.Verdict, t.Detail = progress.Verdict{Result: progress.ResultRefused, Why: "it is " + h.state}, "secret"
+		t.Verdict, t.Detail = progress.Verdict{Result: progress.ResultRefused, Why: "it is " + h.state}, "the output"
 	}
 	return t, nil
 }

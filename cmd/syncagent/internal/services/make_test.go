@@ -54,7 +54,7 @@ func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
 			if after, _ := os.ReadFile(h.dir + "/mirror-a.env"); string(after) != string(before) {
 				t.Errorf("the settings are\n%s", after)
 			}
-			if why := h.report().Refusal; !strings.Contains(why, tc.says) || strings.Contains(why, "secret") {
+			if why := h.report().Refusal; !strings.Contains(why, tc.says) || strings.Contains(why, "the output") {
 				t.Errorf("other hosts are told %q", why)
 			}
 			wantText(t, fmt.Sprint(Check(t.Context(), h.env)), "older") // if a host puts it back in the store
