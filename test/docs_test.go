@@ -79,6 +79,7 @@ func TestPrintedLinks(t *testing.T) {
 		"docs/recovery.md":     {"# No host has a value\n", "store.damaged-", "# One identity runs twice\n", "separate network"},
 		"docs/reference.md":    {"# Configuration\n"},
 		"docs/remote.md":       {"github-actions.yml"},
+		"docs/restart-lock.md": {"restart_lock"},
 		"docs/rollouts.md":     {"# Set up waves\n"},
 		"docs/secrets.md":      {"syncagent put /secrets/"},
 		"docs/templates.md":    {"# Functions\n", "](backends.md)", "](secrets.md)"},
