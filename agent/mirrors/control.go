@@ -39,6 +39,9 @@ func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.
 	if r.GetPrepare() != nil {
 		return s.prepareService(ctx, r)
 	}
+	if list := r.GetHeldFiles(); list != nil {
+		return &apiv1.ReportMirrorResponse{}, s.services.takeHeld(list)
+	}
 	return s.services.report(ctx, r)
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +21,7 @@ import (
 )
 
 // An erasure has two questions for the mirrors of a host: which versions must the store spare for them, and may the host confirm?
-// Both are answered from what each mirror has at that moment. Nothing is remembered, so a restart changes no answer.
+// Both are answered from what each mirror has at that moment, so a restart changes no answer. held.go adds the files of ended services.
 
 const (
 	copiesWait  = 2 * time.Second // for all answers; other hosts wait three seconds
@@ -53,7 +52,7 @@ type holder struct {
 // may need others. It may block for two seconds.
 func (s *Set) InUse(ctx context.Context, keys []record.Tag) (used []record.Version, complete bool) {
 	complete = true
-	for _, h := range s.askCopies(ctx, keys) {
+	for _, h := range s.askCopies(ctx, s.asked(keys, nil)) {
 		if h.mayHave && (h.err != nil || h.copies.GetUnknown()) {
 			complete = false
 		}
@@ -68,19 +67,24 @@ func (s *Set) InUse(ctx context.Context, keys []record.Tag) (used []record.Versi
 // Erasing returns why the mirrors of this host keep it from confirming some items, whether or not it has accepted them. Call it after
 // asking the store: until that has dropped a version, a mirror can still fetch it. It may block for two seconds.
 func (s *Set) Erasing(ctx context.Context, items []erasure.Item) (obstacles []erasure.Obstacle) {
-	keys := map[record.Tag]bool{}
+	return s.ErasingBelow(ctx, items, nil)
+}
+
+// ErasingBelow is Erasing for an asker that knows the path keys of all directories above the items.
+func (s *Set) ErasingBelow(ctx context.Context, items []erasure.Item, dirs []record.Tag) (obstacles []erasure.Obstacle) {
+	var keys []record.Tag
 	for _, i := range items {
-		keys[i.Path] = true
+		keys = append(keys, i.Path)
 	}
-	asked := erasure.NewSet(items)
-	for _, h := range s.askCopies(ctx, slices.Collect(maps.Keys(keys))) {
+	paths, asked := s.asked(keys, dirs), erasure.NewSet(items)
+	for _, h := range s.askCopies(ctx, paths) {
 		ended, err := s.firstEnded(h.uses, asked)
 		if err != nil {
 			h.mayHave, h.err = true, err
 		}
 		obstacles = append(obstacles, h.obstacles(ended)...)
 	}
-	return obstacles
+	return append(obstacles, s.services.heldObstacles(paths)...) // last: a service that ends meanwhile is in one of the two
 }
 
 // obstacles judges the answer of a mirror. Ended is a path of which it has an erased version; empty: none.
@@ -182,48 +186,25 @@ func (s *Set) checkNotErased(runs map[string]record.Version, r *apiv1.ReportMirr
 }
 
 // askCopies returns the answers of all mirrors that may have some paths.
-func (s *Set) askCopies(ctx context.Context, keys []record.Tag) []*holder {
+func (s *Set) askCopies(ctx context.Context, paths *askedPaths) []*holder {
 	ctx, cancel := context.WithTimeout(ctx, copiesWait)
 	defer cancel()
-	q := &apiv1.MirrorCopiesQuestion{Network: s.o.Network[:]}
-	for _, key := range keys {
-		q.Keys = append(q.Keys, key[:])
-	}
-	mayCover := s.prefixesAbove(keys)
 	var all []*holder
 	for _, h := range append(s.current().holders(), s.services.holders()...) {
 		if h.template && len(h.reads) == 0 && h.word != mirror.StateOK { // it has not said yet what it reads
 			h.reads = []string{"/"}
 		}
-		h.mayHave = slices.ContainsFunc(h.reads, mayCover)
+		h.mayHave = slices.ContainsFunc(h.reads, paths.mayLieBelow)
 		if h.mayHave || h.template {
 			all = append(all, h)
 		}
 	}
+	if len(all) == 0 {
+		return nil
+	}
+	q := paths.question()
 	inParallel(len(all), func(i int) { all[i].err = all[i].ask(ctx, q) })
 	return all
-}
-
-// prefixesAbove returns a test for the prefixes that may cover one of some paths. Only the tags of its versions say where a path is, so
-// one without versions may be anywhere.
-func (s *Set) prefixesAbove(keys []record.Tag) func(prefix string) bool {
-	anywhere := func(string) bool { return true }
-	snap, err := s.o.Store.Store.Snapshot()
-	if err != nil {
-		return anywhere
-	}
-	defer snap.Close()
-	above := map[record.Tag]bool{}
-	for _, key := range keys {
-		lists, err := snap.SlotTags(key)
-		if err != nil || len(lists) == 0 {
-			return anywhere
-		}
-		for _, tag := range slices.Concat(lists...) {
-			above[tag] = true
-		}
-	}
-	return func(prefix string) bool { return prefix == "/" || above[s.o.Network.TagOf(prefix)] }
 }
 
 // ask sets copies and uses. A service takes one question at a time.
@@ -277,10 +258,11 @@ func (s *services) holders() (all []*holder) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		h := &holder{name: one.shownAs, word: one.word(), scope: scopeOf(one.Mode, one.Prefix), reads: []string{cmp.Or(one.singleValue(), one.Prefix)}}
-		if one.Mode == api.ModeTemplate {
-			h.template, h.reads = true, one.Uses
+		if one.reportsHeld() && s.held.byDir != nil { // the list says more
+			continue
 		}
+		h := &holder{name: one.shownAs, word: one.word(), scope: scopeOf(one.Mode, one.Prefix), reads: one.reads()}
+		h.template = one.Mode == api.ModeTemplate
 		if one.gone.IsZero() {
 			h.do = one.copiesSlot.do
 		}
@@ -288,4 +270,12 @@ func (s *services) holders() (all []*holder) {
 	}
 	slices.SortFunc(all, func(a, b *holder) int { return strings.Compare(a.name, b.name) })
 	return all
+}
+
+// reads returns the prefixes and paths of the values of a service.
+func (one *service) reads() []string {
+	if one.Mode == api.ModeTemplate {
+		return one.Uses
+	}
+	return []string{cmp.Or(one.singleValue(), one.Prefix)}
 }

@@ -19,15 +19,17 @@ type searchResult struct {
 
 // copies answers the question of an erasure, in the agent or in a service. It does not wait for a disk that hangs.
 func (one *Mirror) copies(q *apiv1.MirrorCopiesQuestion) (*apiv1.MirrorCopies, error) {
-	wanted, err := wantedBy(q)
-	if err != nil {
-		return nil, err
+	if len(q.GetNetwork()) != len(record.NetworkID{}) {
+		return nil, kv.BadRequest("copies: want the ID of a network")
 	}
+	network := record.NetworkID(q.GetNetwork())
+	wanted, isDir := pathsAmong(network, q.GetKeys()), pathsAmong(network, q.GetDirs())
+	above := func(prefix string) bool { return len(q.GetDirs()) == 0 || isDir(prefix) }
 	if one.standsIn || one.hung {
 		return nil, api.Errorf(api.CodePrecondition, "it has not been able to start")
 	}
 	found, answered := one.search.Call(func() (r searchResult) {
-		r.Copies, r.err = one.Copies(wanted)
+		r.Copies, r.err = one.CopiesBelow(wanted, above)
 		return r
 	})
 	if !answered {
@@ -47,17 +49,14 @@ func (one *Mirror) copies(q *apiv1.MirrorCopiesQuestion) (*apiv1.MirrorCopies, e
 	return answer, nil
 }
 
-// wantedBy returns a test for the paths that a question names.
-func wantedBy(q *apiv1.MirrorCopiesQuestion) (func(path string) bool, error) {
-	if len(q.GetNetwork()) != len(record.NetworkID{}) {
-		return nil, kv.BadRequest("copies: want the ID of a network")
-	}
-	network, keys := record.NetworkID(q.GetNetwork()), make(map[string]bool, len(q.GetKeys()))
-	for _, key := range q.GetKeys() {
+// pathsAmong returns a test for the paths that have one of some keys.
+func pathsAmong(network record.NetworkID, list [][]byte) func(path string) bool {
+	keys := make(map[string]bool, len(list))
+	for _, key := range list {
 		keys[string(key)] = true
 	}
 	return func(path string) bool {
 		key := network.PathKey(path)
 		return keys[string(key[:])]
-	}, nil
+	}
 }

@@ -266,3 +266,24 @@ func TestG16_MirrorKnowsTheCopyOfARolloutByItsTarget(t *testing.T) {
 		}
 	}, hostKind{idle: true}, hostKind{})
 }
+
+func TestG16_UnmanagedFileIsFoundBelowTheDirectoriesOfItsPath(t *testing.T) {
+	withErasures(t, func(w *world) {
+		w.write(map[string]string{"old/key": "deleted"})
+		write(w.t, w.store, crdtstore.Op{Path: "/app/old/key", Delete: true})
+		w.bootAllButLast()
+		for _, h := range w.started() {
+			for _, dir := range []string{"old", "forgotten"} {
+				w.must(os.Mkdir(filepath.Join(h.out(), dir), 0o700))
+				w.must(os.WriteFile(filepath.Join(h.out(), dir, "key"), nil, 0o600))
+				w.wantObstacle(h, w.planErasure("/app/"+dir+"/key"), erasure.SetAside, dir+"/key")
+			}
+			for dir, want := range map[string]int{"/app/forgotten": 1, "/app/elsewhere": 0} { // the store does not know where that path is
+				got := h.running().ErasingBelow(w.t.Context(), w.planErasure("/app/forgotten/key"), []record.Tag{w.network.PathKey(dir)})
+				if len(got) != want {
+					w.t.Errorf("below %s: %+v", dir, got)
+				}
+			}
+		}
+	}, hostKind{idle: true}, hostKind{idle: true, service: true}, hostKind{})
+}

@@ -32,11 +32,14 @@ type services struct {
 	log   *slog.Logger
 	taken func() []string // returns the names of the mirrors in the configuration
 
+	isDenied func(prefix string) bool // reports whether the policy keeps some of a prefix from this host
+
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
 	kept     map[string]serviceInfo // as they are in the file
 	unsaved  bool                   // writing kept has failed, and that is logged
 	answered chan struct{}          // closed and replaced when one has answered
+	held     heldFiles
 }
 
 // serviceInfo is what is kept of a service.
@@ -72,9 +75,14 @@ type service struct {
 	wake       chan struct{}                    // there are questions, or a command
 }
 
-// newServices reads the file. After an error none are known. All count as gone until they report.
+// newServices reads the file, and that of the held files beside it. After an error none are known. All count as gone until they report.
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
 	s := &services{waves: waves, file: file, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
+	s.isDenied = func(prefix string) bool { return !waves.Store.Policy().MayReadPath(waves.Store.Self(), prefix) }
+	s.held = heldFiles{log: log}
+	if file != "" {
+		s.held = openHeldFiles(filepath.Join(filepath.Dir(file), "held.json"), log)
+	}
 	err := readJSON(file, &s.kept)
 	if err != nil {
 		s.kept = nil

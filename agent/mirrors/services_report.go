@@ -77,6 +77,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.save()
+	s.noteHeld(r)
 	one, known := s.list[r.GetId()]
 	if !known {
 		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}

@@ -35,8 +35,8 @@ var (
 
 // ErasingMirrors is a part of Mirrors without which a host confirms no erasure. Mirrors is released, and cannot gain methods.
 type ErasingMirrors interface {
-	// Erasing returns what the mirrors still have of the versions that the items end.
-	Erasing(ctx context.Context, items []erasure.Item) []erasure.Obstacle
+	// ErasingBelow returns what the mirrors still have of the versions that the items end. Dirs is that of the question.
+	ErasingBelow(ctx context.Context, items []erasure.Item, dirs []record.Tag) []erasure.Obstacle
 }
 
 const (
@@ -50,6 +50,7 @@ const (
 type erasureQuestion struct {
 	items []erasure.Item
 	empty []record.Tag
+	dirs  []record.Tag // an asker that leaves some out deceives only itself
 }
 
 func parseErasureQuestion(m *apiv1.ErasureQuestion) (q erasureQuestion, err error) {
@@ -57,14 +58,29 @@ func parseErasureQuestion(m *apiv1.ErasureQuestion) (q erasureQuestion, err erro
 	if count == 0 || count > erasure.MaxAsked || len(m.GetEmpty()) > count {
 		return q, fmt.Errorf("want 1 to %d items, and no more empty paths than items", erasure.MaxAsked)
 	}
-	for _, key := range m.GetEmpty() {
-		if len(key) != len(record.Tag{}) {
-			return q, fmt.Errorf("the key of a path has %d bytes, not %d", len(record.Tag{}), len(key))
-		}
-		q.empty = append(q.empty, record.Tag(key))
+	if len(m.GetDirs()) > erasure.MaxAsked {
+		return q, fmt.Errorf("want at most %d directories", erasure.MaxAsked)
+	}
+	q.empty, err = parseKeys(m.GetEmpty())
+	if err != nil {
+		return q, err
+	}
+	q.dirs, err = parseKeys(m.GetDirs())
+	if err != nil {
+		return q, err
 	}
 	q.items, err = erasure.ParseItems(m.GetItems())
 	return q, err
+}
+
+func parseKeys(list [][]byte) (keys []record.Tag, err error) {
+	for _, key := range list {
+		if len(key) != len(record.Tag{}) {
+			return nil, fmt.Errorf("the key of a path has %d bytes, not %d", len(record.Tag{}), len(key))
+		}
+		keys = append(keys, record.Tag(key))
+	}
+	return keys, nil
 }
 
 // AnswerErasure answers a WaveQuestion about an erasure with a HostReport. It returns false for any other question.
@@ -131,7 +147,7 @@ func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1
 		obstacles = append(obstacles, erasure.Obstacle{Reason: erasure.Behind})
 	}
 	if len(open) > 0 {
-		obstacles = append(obstacles, mirrors.Erasing(ctx, open)...)
+		obstacles = append(obstacles, mirrors.ErasingBelow(ctx, open, q.dirs)...)
 	}
 	return obstacles, showsSingle, nil
 }

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
 	"syncagent/internal/printable"
 )
 
@@ -110,6 +111,9 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 func ofTemplate(code string, m *apiv1.Mirror) string {
 	if code == alarmcode.OfMirrorState(m.GetState()) && m.GetPublicError() != "" {
 		return m.GetPublicError()
+	}
+	if m.GetCause() == cause.Ended {
+		return "its service has ended, and has left a file with values that the policy no longer lets this host read"
 	}
 	return "the file is not up to date: syncagent status there says why"
 }

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 )
 
@@ -29,6 +30,14 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 		if got.GetMessage() != c.want || got.GetPrefix() != "/public" {
 			t.Errorf("%+v: %v", c, got)
 		}
+	}
+}
+
+func TestReportSaysThatTheServiceOfATemplateHasEnded(t *testing.T) {
+	m := &apiv1.Mirror{Name: "motd", Prefix: "/", Mode: api.ModeTemplate, State: "held", Cause: cause.Ended}
+	got := fleet.ForOthers(&apiv1.Alarm{Code: "mirror-held", Subject: "motd", Message: "private"}, []*apiv1.Mirror{m})
+	if !strings.HasPrefix(got.GetMessage(), "its service has ended") {
+		t.Errorf("got %v", got)
 	}
 }
 

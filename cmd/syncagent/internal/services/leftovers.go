@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -29,13 +30,16 @@ import (
 
 // The files of a service stay when it ends, and a host that leaves a group often loses the right to read them, too. No mirror would say
 // so any more. So the follower reports such files to the agent as a mirror that is held, and removes them when somebody confirms that.
+// It also lists their paths, which the agent keeps for the time in which the follower does not run: no erasure of them may be confirmed.
 
 const (
 	// leftoverAgain is how often reported files are counted again: the operator may remove them by hand.
 	leftoverAgain = time.Minute
 	// leftoverLockWait is shorter than the agent's wait for the result of a command.
 	leftoverLockWait = 10 * time.Second
-	leftoverNamed    = 20 // files in a hold
+	leftoverNamed    = 20     // files in a hold
+	leftoverListed   = 10_000 // paths of one service in the list; more count as their whole prefix
+	leftoverListWait = 10 * time.Second
 )
 
 // leftovers reports the files of ended services that this host may no longer read. Only the goroutine of Follow uses it.
@@ -52,12 +56,31 @@ type leftovers struct {
 
 // reporting is a report that has been started.
 type reporting struct {
-	files []string
-	stop  context.CancelFunc
+	*leftoverReport
+	listed *apiv1.HeldFiles_Service
+	stop   context.CancelFunc
 }
 
-// look starts and ends reports. The state is locked.
+// look starts and ends reports, and lists their files for the agent. The state is locked, so no service ends meanwhile.
 func (l *leftovers) look(ctx context.Context, m *memory) error {
+	unseen := l.update(ctx, m)
+	list := &apiv1.HeldFiles{Incomplete: unseen != nil}
+	for _, r := range l.reports {
+		if !r.removed.Load() {
+			list.Services = append(list.Services, r.listed)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, leftoverListWait)
+	defer cancel()
+	_, err := l.agent.Mirrors.ReportMirror(ctx, connect.NewRequest(&apiv1.ReportMirrorRequest{HeldFiles: list}))
+	if err == nil || api.CodeOf(err) == api.CodeBadRequest { // as an agent of an earlier release answers
+		return unseen
+	}
+	return errors.Join(unseen, fmt.Errorf("list the files of ended services for the agent: %w", err))
+}
+
+// update starts and ends reports.
+func (l *leftovers) update(ctx context.Context, m *memory) error {
 	recount := len(l.reports) > 0 && time.Since(l.looked) > leftoverAgain
 	if slices.Equal(l.policy, m.Policy) && same(l.services, m.Services) && !recount {
 		return nil
@@ -69,7 +92,7 @@ func (l *leftovers) look(ctx context.Context, m *memory) error {
 		left, failed := withdrawnIn(ctx, l.agent, state)
 		err = errors.Join(err, failed)
 		r, reported := before[state]
-		if reported && (failed != nil || slices.Equal(left.Files, r.files)) {
+		if reported && (failed != nil || slices.Equal(left.Files, r.left.Files)) {
 			l.reports[state] = r
 			delete(before, state)
 		} else if len(left.Files) > 0 {
@@ -170,13 +193,32 @@ type leftoverReport struct {
 	agent *client.Client
 	state mirror.StateDir
 	left  mirror.Leftover
+
+	removed atomic.Bool // a confirmation has removed the files; it is set while the state is locked
 }
 
 func (l *leftovers) start(ctx context.Context, state mirror.StateDir, name string, left mirror.Leftover) reporting {
 	r := &leftoverReport{agent: l.agent, state: state, left: left}
 	ctx, stop := context.WithCancel(ctx)
 	l.running.Go(func() { r.run(ctx, name) })
-	return reporting{left.Files, stop}
+	return reporting{r, r.listedAs(name), stop}
+}
+
+// listedAs returns the entry of the files in the list for the agent.
+func (r *leftoverReport) listedAs(name string) *apiv1.HeldFiles_Service {
+	var paths []string
+	prefix := r.left.Prefix
+	if r.left.Rendered {
+		prefix, paths = "/", slices.Sorted(maps.Keys(template.RememberedIn(string(r.state))))
+	} else {
+		for _, file := range r.left.Files {
+			paths = append(paths, record.Join(prefix, file))
+		}
+	}
+	if len(paths) > leftoverListed {
+		return &apiv1.HeldFiles_Service{Dir: r.left.Target, Name: name, Prefix: prefix}
+	}
+	return &apiv1.HeldFiles_Service{Dir: r.left.Target, Name: name, Paths: paths}
 }
 
 // run reports until ctx ends, or the files are removed.
@@ -256,5 +298,6 @@ func (r *leftoverReport) remove(ctx context.Context) (int64, error) {
 	if err := r.state.RemoveEnded(r.left.Files); err != nil {
 		return 0, fmt.Errorf("remove the files of %s: %w", r.left.Target, err)
 	}
+	r.removed.Store(true)
 	return int64(len(r.left.Files)), nil
 }

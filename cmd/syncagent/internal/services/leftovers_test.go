@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"syncagent/internal/testslow"
@@ -87,10 +88,31 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 	awaitHeld(2)
 	f.do("put", "/p1/common", "new", "--wait", "all", "--for", "mirrored")
 
+	erase := func(path string, want int, part string) {
+		t.Helper()
+		f.eventually(func() string {
+			code, out := f.hosts[0].run("", "erase", path, "-y", "--timeout", "5s")
+			if code == want && strings.Contains(out, part) {
+				return ""
+			}
+			return out
+		})
+	}
+	erase("/p1/common", 0, "")
+	erase("/p0/only0", 7, "run there: syncagent mirror confirm password")
+	b.mu.Lock()
+	b.stop("follower", syscall.SIGTERM)
+	b.mu.Unlock()
+	erase("/p0/only0", 7, "start syncagent-services")
+	erase("/p0/common", 0, "") // that file is the operator's
+	b.boot()
+	awaitHeld(2)
+
 	confirm(2, "password")
 	confirm(3, "open")
 	confirm(0, "secrets")
 	confirm(0, b.dir+"/out/password", "-y")
 	awaitFiles("open", "secrets", "open/common", "secrets/common")
 	awaitHeld(0)
+	erase("/p0/only0", 0, "")
 }

@@ -1,0 +1,74 @@
+package mirrors
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+// askedPaths are the paths of an erasure, which names them by their hashes.
+type askedPaths struct {
+	network record.NetworkID
+	keys    map[record.Tag]bool
+	dirs    []record.Tag               // all directories above them, by the word of the asker; empty: not known
+	above   func() map[record.Tag]bool // see Set.tagsAbove; it reads the store at its first call
+}
+
+func (s *Set) asked(keys, dirs []record.Tag) *askedPaths {
+	a := &askedPaths{network: s.o.Network, keys: make(map[record.Tag]bool, len(keys)), dirs: dirs}
+	for _, key := range keys {
+		a.keys[key] = true
+	}
+	a.above = sync.OnceValue(func() map[record.Tag]bool { return s.tagsAbove(a.keys) })
+	return a
+}
+
+// tagsAbove returns the tags of some paths and of all prefixes above them. Only the tags of its versions say where a path is, so one
+// without versions may be anywhere. The result is nil then.
+func (s *Set) tagsAbove(keys map[record.Tag]bool) map[record.Tag]bool {
+	snap, err := s.o.Store.Store.Snapshot()
+	if err != nil {
+		return nil
+	}
+	defer snap.Close()
+	above := map[record.Tag]bool{s.o.Network.TagOf("/"): true}
+	inRowOrder := func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) } // it saves most seeks
+	for _, key := range slices.SortedFunc(maps.Keys(keys), inRowOrder) {
+		lists, err := snap.SlotTags(key)
+		if err != nil || len(lists) == 0 {
+			return nil
+		}
+		for _, tag := range slices.Concat(lists...) {
+			above[tag] = true
+		}
+	}
+	return above
+}
+
+// has reports whether a path is one of them.
+func (a *askedPaths) has(path string) bool { return a.keys[a.network.PathKey(path)] }
+
+// mayLieBelow reports whether a prefix may cover one of them.
+func (a *askedPaths) mayLieBelow(prefix string) bool {
+	return prefix == "/" || a.above() == nil || a.above()[a.network.TagOf(prefix)]
+}
+
+// question returns what mirrors are asked.
+func (a *askedPaths) question() *apiv1.MirrorCopiesQuestion {
+	q := &apiv1.MirrorCopiesQuestion{Network: a.network[:]}
+	for key := range a.keys {
+		q.Keys = append(q.Keys, key[:])
+	}
+	dirs := a.dirs
+	if len(dirs) == 0 {
+		dirs = slices.Collect(maps.Keys(a.above()))
+	}
+	for _, dir := range dirs {
+		q.Dirs = append(q.Dirs, dir[:])
+	}
+	return q
+}
