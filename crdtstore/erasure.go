@@ -152,7 +152,7 @@ func (n *Snapshot) HasSlotFrom(key record.Tag, v record.Version) (found bool, er
 // the key below a prefix of its own.
 func (n *Snapshot) SlotTags(key record.Tag) (lists [][]record.Tag, err error) {
 	seen := map[string]bool{}
-	err = schema.ScanSlots(n.view, key[:], nil, true, func(_ []byte, s *view.Slot) (bool, error) {
+	err = schema.ScanSlots(n.view, key[:], nil, false, func(_ []byte, s *view.Slot) (bool, error) {
 		var id []byte
 		for _, tag := range s.Tags {
 			id = append(id, tag[:]...)

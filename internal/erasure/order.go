@@ -40,6 +40,9 @@ func (i Item) valid() bool {
 	return known && i.Version.IsZero() == (i.Kind == None) && i.Version.Index < record.MaxSlots
 }
 
+// Sorted returns the items by their path keys, which is the order of their rows in a store.
+func Sorted(items []Item) []Item { return slices.SortedFunc(slices.Values(items), compareItems) }
+
 func compareItems(a, b Item) int {
 	return cmp.Or(bytes.Compare(a.Path[:], b.Path[:]), a.Version.Compare(b.Version), cmp.Compare(a.Kind, b.Kind))
 }
@@ -143,7 +146,7 @@ func ItemsOf(network record.NetworkID, w *record.Write) (items []Item) {
 
 // Sign returns as many signed orders as the items need. An item that is given twice stands in them once.
 func Sign(network record.NetworkID, admin ed25519.PrivateKey, at record.HLC, items []Item) (orders []*record.Write) {
-	items = slices.Compact(slices.SortedFunc(slices.Values(items), compareItems))
+	items = slices.Compact(Sorted(items))
 	for some := range slices.Chunk(items, record.MaxSlots) {
 		w := &record.Write{Author: record.KeyOf(admin), HLC: at}
 		for _, i := range some {

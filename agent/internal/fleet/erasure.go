@@ -54,6 +54,9 @@ func (q *Querier) Confirm(ctx context.Context, r *connect.Request[apiv1.ConfirmE
 	out, caller := &apiv1.ConfirmErasureResponse{}, access.CallerOf(ctx)
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(func(prefix string) bool { return caller.Control || caller.MayRead(rights, prefix) }))
+		if h.gone && h.answer != nil && !rights.Permanent(h.key) {
+			out.Departed = append(out.Departed, h.key.String())
+		}
 		if h.answer.GetShowsSingle() {
 			out.ShowsSingle = append(out.ShowsSingle, h.key.String())
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ type erasingMirrors struct {
 	obstacles []erasure.Obstacle
 }
 
-func (m *erasingMirrors) Erasing(context.Context, []erasure.Item) []erasure.Obstacle {
+func (m *erasingMirrors) ErasingBelow(context.Context, []erasure.Item, []record.Tag) []erasure.Obstacle {
 	return m.obstacles
 }
 
@@ -103,6 +104,9 @@ func (n *erasingPair) confirm(t *testing.T, question *apiv1.ErasureQuestion) (st
 				words = append(words, "("+reason.GetDetail()+")")
 			}
 		}
+	}
+	if len(r.Msg.GetDeparted()) > 0 {
+		words = append(words, "departed")
 	}
 	return strings.Join(words, " "), nil
 }
@@ -161,10 +165,43 @@ func TestBadErasureQuestionIsRefused(t *testing.T) {
 		"cut off":    {Items: append(one, 0)},
 		"too many":   {Items: bytes.Repeat(one, erasure.MaxAsked+1)},
 		"short key":  {Items: one, Empty: [][]byte{{1}}},
+		"short dir":  {Items: one, Dirs: [][]byte{{1}}},
+		"many dirs":  {Items: one, Dirs: slices.Repeat([][]byte{erasedItem.Path[:]}, erasure.MaxAsked+1)},
 		"wrong kind": {Items: make([]byte, erasure.ItemSize)},
 	} {
 		if _, err := newErasingPair(t).confirm(t, question); api.CodeOf(err) != api.CodeBadRequest {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestG16_OnlyAnEphemeralHostThatHasSaidSoHasDeparted(t *testing.T) {
+	t.Parallel()
+	const permanent = "invite /.sys/invite/permanent write\n"
+	for _, c := range []struct {
+		rule string
+		last record.Pulse
+		want string
+	}{
+		{"", record.Stops, "off departed"},
+		{"", record.Runs, "off"},
+		{permanent, record.Stops, "off"},
+		{permanent, record.Runs, "off"},
+	} {
+		n, now, invitation, guest := newErasingPair(t), time.Now(), record.PublicKey{7}, record.PublicKey{8}
+		n.instead = func() ([]byte, error) { return nil, p2p.ErrNotConnected }
+		file, err := acl.Parse(fmt.Appendf(nil, "syncagent-policy 1\nidentity web1 %s\nidentity invite %s\nretired %[2]s 2100-01-01T00:00:00Z\n"+
+			"group @all web1\n@all peer\ninvite /.sys/invite/@all/20d/1 write\n%s", n.web1.Self, invitation, c.rule))
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := []record.Sighting{
+			{By: invitation, Host: guest, At: record.HLCFromMilli(now.UnixMilli() - 1)}, record.Heartbeat(guest, "guest", now.UnixMilli(), c.last),
+		}
+		n.web1.InForce = acl.CompileFile(record.NetworkID{}, file).WithHosts(record.NetworkID{}, seen, acl.Observer{Self: n.web1.Self, Now: now})
+		got, err := n.confirm(t, &apiv1.ErasureQuestion{Items: erasure.AppendItems(nil, []erasure.Item{erasedItem})})
+		if err != nil || !strings.HasSuffix(got, "=false "+c.want) {
+			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
 	}
 }

@@ -94,6 +94,9 @@ func (s *Service) planErasure(ctx context.Context, r *apiv1.ErasurePlanRequest) 
 	if slices.ContainsFunc(plans, hidden) {
 		return nil, access.CallerOf(ctx).Denied("read the copies of " + path + " in rollouts")
 	}
+	for i := range plans {
+		plans[i].ConflictCopies = slices.DeleteFunc(plans[i].ConflictCopies, func(name string) bool { return !s.reads(ctx, rights, name) })
+	}
 	return plans, err
 }
 
@@ -115,7 +118,7 @@ func (l *Labels) planned(p *erasure.PathPlan) *apiv1.PlannedErasure {
 	out := &apiv1.PlannedErasure{
 		Path: p.Path, Items: erasure.AppendItems(nil, p.Items), NewItems: erasure.AppendItems(nil, p.New),
 		MoreVersions: int64(len(p.Versions) - len(listed)), Newer: int64(p.Newer),
-		Stays: p.Stays, ForgetsMode: p.ForgetsMode, Empty: p.Empty,
+		Stays: p.Stays, ForgetsMode: p.ForgetsMode, Empty: p.Empty, ConflictCopies: p.ConflictCopies,
 	}
 	for _, v := range listed {
 		out.Versions = append(out.Versions, l.Entry(&crdtstore.Item{Version: v.Version, Author: v.Author}))

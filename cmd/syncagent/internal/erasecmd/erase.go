@@ -41,7 +41,8 @@ func Erase(env *cli.Env) *cobra.Command {
 The current value stays, so delete or replace a secret first. It needs an admin key.
 
 Exit code 0 means that every host has confirmed. Otherwise it exits with 7 after --timeout
-(default 2m), and names each host with its reason. Those hosts still erase as soon as they can.`,
+(default 2m), and names each host with its reason. Those hosts still erase as soon as they can.
+It skips ephemeral hosts that have stopped, and names them.`,
 		Example: `  # List the versions that would go; exits with 7 if there are any
   syncagent erase /secrets/db --dry-run
 
@@ -82,15 +83,17 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 		}
 	}
 	p.print(env)
+	fleet := newPoll(p, p.items, p.empty)
 	if len(p.newItems) > 0 {
-		hosts, err := checkBeforeSigning(ctx, env, p)
+		before, err := checkBeforeSigning(ctx, env, p)
 		if err != nil {
 			return err
 		}
 		if o.dryRun {
-			printResult(env, p, false, hosts)
-			return errNotSigned(hosts)
+			printResult(env, p, false, before)
+			return errNotSigned(before.hosts)
 		}
+		fleet.noteBeforeSigning(before)
 		if err := sign(ctx, env, admin, p, o.yes); err != nil {
 			return err
 		}
@@ -99,18 +102,18 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 	if o.dryRun {
 		wait = dryRunWait
 	}
-	hosts, err := newPoll(p.items, p.empty).untilDone(ctx, env, cmp.Or(env.Timeout, wait))
+	last, err := fleet.untilDone(ctx, env, cmp.Or(env.Timeout, wait))
 	if err != nil {
 		return withRepeatHint(err, signs)
 	}
-	printResult(env, p, signs, hosts)
-	return conclude(env, p, hosts)
+	printResult(env, p, signs, last)
+	return conclude(env, p, last.hosts)
 }
 
 // checkBeforeSigning asks all hosts once about the new items, warns of what they say, and returns their answers.
-func checkBeforeSigning(ctx context.Context, env *cli.Env, p *plan) ([]*apiv1.ErasureHost, error) {
+func checkBeforeSigning(ctx context.Context, env *cli.Env, p *plan) (*answers, error) {
 	end := env.Busy("asking the hosts")
-	answers, err := newPoll(p.newItems, nil).once(ctx, env)
+	answers, err := newPoll(p, p.newItems, nil).once(ctx, env, false)
 	end()
 	if err != nil {
 		return nil, err
@@ -123,7 +126,7 @@ func checkBeforeSigning(ctx context.Context, env *cli.Env, p *plan) ([]*apiv1.Er
 	}
 	warnOfHosts(env, answers.hosts)
 	env.Warn("an erasure is final: neither `restore` nor a revocation brings a version back")
-	return answers.hosts, nil
+	return answers, nil
 }
 
 // warnOfHosts names the hosts that will keep a version, or may.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,11 +86,11 @@ func TestG16_HostMustConfirmEveryQuestion(t *testing.T) {
 		}
 		return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a"), host("b"), host("c")}}
 	})
-	hosts, err := newPoll(make([]erasure.Item, erasure.MaxAsked+1), nil).untilDone(t.Context(), env, 0)
+	last, err := newPoll(&plan{}, make([]erasure.Item, erasure.MaxAsked+1), nil).untilDone(t.Context(), env, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = conclude(env, &plan{}, hosts)
+	err = conclude(env, &plan{}, last.hosts)
 	if api.CodeOf(err) != api.CodeReplicas || !strings.Contains(err.Error(), "1 of 3 hosts; these have not confirmed:\n  b: mirror\n  c: behind") {
 		t.Errorf("got %v", err)
 	}
@@ -107,9 +108,9 @@ func TestWaitEndsWhenOnlyAnOperatorCanHelp(t *testing.T) {
 		hosts := []*apiv1.ErasureHost{host("done"), host("ahead"), working, host("old", erasure.EarlierRelease, erasure.SetAside)}
 		return &apiv1.ConfirmErasureResponse{Hosts: hosts, NewerPolicy: []string{"ahead"}}
 	})
-	hosts, err := newPoll(make([]erasure.Item, 1), nil).untilDone(t.Context(), env, time.Minute)
-	if err != nil || len(unconfirmed(hosts)) != 1 || len(asked) != 2 {
-		t.Fatalf("after %d rounds: %v, %v", len(asked), hosts, err)
+	last, err := newPoll(&plan{}, make([]erasure.Item, 1), nil).untilDone(t.Context(), env, time.Minute)
+	if err != nil || len(unconfirmed(last.hosts)) != 1 || len(asked) != 2 {
+		t.Fatalf("after %d rounds: %v, %v", len(asked), last, err)
 	}
 	if first, second := <-asked, <-asked; first != nil || !slices.Equal(second, []string{"done"}) {
 		t.Errorf("it skips %v, and then %v", first, second)
@@ -140,5 +141,84 @@ func TestG16_NoVersionIsSignedAwayWhileAHostJudgesOtherwise(t *testing.T) {
 		if api.CodeOf(err) != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+func TestG16_DepartedHostIsSkippedUnlessItHasGivenAReason(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		beforeSigning, first erasure.Reason
+		departs, skipped     bool
+	}{
+		{erasure.Off, erasure.Off, true, true},
+		{erasure.Behind, erasure.Off, true, true},
+		{erasure.Behind, erasure.Behind, true, false},
+		{erasure.Behind, erasure.Working, true, false},
+		{erasure.Mirror, erasure.Off, true, false},
+		{erasure.Off, erasure.Off, false, false},
+	} {
+		var rounds atomic.Int32
+		env := envOf(t, func(*apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse {
+			if rounds.Add(1) == 1 {
+				return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a"), host("b", c.first)}}
+			}
+			r := &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a"), host("b", erasure.Off)}}
+			if c.departs {
+				r.Departed = []string{"b"}
+			}
+			return r
+		})
+		p := newPoll(&plan{}, make([]erasure.Item, 1), nil)
+		p.noteBeforeSigning(&answers{hosts: []*apiv1.ErasureHost{host("b", c.beforeSigning)}})
+		_, first := p.once(t.Context(), env, true)
+		last, err := p.once(t.Context(), env, true)
+		if first != nil || err != nil {
+			t.Fatal(first, err)
+		}
+		if err := conclude(env, &plan{}, last.hosts); (err == nil) != c.skipped || (len(last.skipped) == 1) != c.skipped {
+			t.Errorf("%+v: it skips %v, and ends with %v", c, last.skipped, err)
+		}
+	}
+}
+
+func TestResultNamesSkippedHostsAlsoWithQuiet(t *testing.T) {
+	t.Parallel()
+	var stdout, stderr strings.Builder
+	env := cli.NewEnv(t.Context(), strings.NewReader(""), &stdout, &stderr)
+	env.Quiet, env.Format = true, "json"
+	printResult(env, &plan{empty: []record.Tag{{}}}, true, &answers{skipped: []*apiv1.ErasureHost{host("b", erasure.Off)}})
+	if !strings.Contains(stdout.String(), `"skipped":[{"name":"b","peer_id":"b"}],"known":false`) || !strings.HasSuffix(stderr.String(), ": b\n") {
+		t.Errorf("got %q and %q", &stdout, &stderr)
+	}
+}
+
+func TestHostAtWorkIsAskedOneQuestionInARound(t *testing.T) {
+	t.Parallel()
+	var asked atomic.Int32
+	env := envOf(t, func(r *apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse {
+		if slices.Contains(r.GetSkip(), "a") {
+			return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a")}}
+		}
+		reasons := map[int32][]erasure.Reason{1: {erasure.Working}, 2: {erasure.Working}, 4: {erasure.SetAside}}
+		return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a", reasons[asked.Add(1)]...)}}
+	})
+	last, err := newPoll(&plan{}, make([]erasure.Item, erasure.MaxAsked+1), nil).untilDone(t.Context(), env, time.Minute)
+	if err != nil || asked.Load() != 4 || !hasReason(last.hosts[0], erasure.SetAside) {
+		t.Errorf("after %d questions: %v, %v", asked.Load(), last, err)
+	}
+}
+
+func TestQuestionNamesAllDirectoriesAboveItsPathsOrNone(t *testing.T) {
+	t.Parallel()
+	key := network.PathKey("/app/old/key")
+	p := &plan{network: network, names: map[record.Tag]string{key: "/app/old/key"}}
+	dirs := p.dirsAbove([]erasure.Item{{Path: key}})
+	for _, dir := range []string{"/", "/app", "/app/old"} {
+		if !slices.ContainsFunc(dirs, func(key []byte) bool { return record.Tag(key) == network.PathKey(dir) }) {
+			t.Errorf("%s is missing", dir)
+		}
+	}
+	if dirs := p.dirsAbove([]erasure.Item{{Path: key}, {Path: record.Tag{1}}}); dirs != nil {
+		t.Errorf("beside a path without a name: %x", dirs)
 	}
 }

@@ -28,16 +28,21 @@ type plan struct {
 	empty    []record.Tag   // the keys of the paths without any version
 	versions int64          // that the new items end
 	hlc      record.HLC     // to sign with
+
+	names map[record.Tag]string // of the paths that have one
 }
 
 func askPlan(ctx context.Context, env *cli.Env, network record.NetworkID, path string, recursive bool) (*plan, error) {
 	defer env.Busy("reading the history")()
-	p := &plan{network: network, path: path, recursive: recursive}
+	p := &plan{network: network, path: path, recursive: recursive, names: map[record.Tag]string{}}
 	request := &apiv1.ErasurePlanRequest{Path: path, Recursive: recursive}
 	err := cli.Receive(ctx, env, env.Agent().Erasures.Plan, request, func(r *apiv1.ErasurePlanResponse) (err error) {
 		for _, planned := range r.GetPaths() {
 			if err := p.add(planned); err != nil {
 				return err
+			}
+			if name := planned.GetPath(); name != "" {
+				p.names[network.PathKey(name)] = name
 			}
 		}
 		p.hlc, err = record.ParseHLC(r.GetHlc())
@@ -94,6 +99,30 @@ func (p *plan) belongs(path string, i erasure.Item) bool {
 	return named(path) || (isCopy && named(target))
 }
 
+// dirsAbove returns the field dirs of a question about some items.
+func (p *plan) dirsAbove(items []erasure.Item) (keys [][]byte) {
+	dirs := map[string]bool{"/": true}
+	for _, i := range items {
+		name, named := p.names[i.Path]
+		if !named {
+			return nil
+		}
+		for prefix := range record.Prefixes(name) {
+			if prefix != name {
+				dirs[prefix] = true
+			}
+		}
+	}
+	if len(dirs) > erasure.MaxAsked {
+		return nil
+	}
+	for dir := range dirs {
+		key := p.network.PathKey(dir)
+		keys = append(keys, key[:])
+	}
+	return keys
+}
+
 // print lists the versions that go, and says what stays.
 func (p *plan) print(env *cli.Env) {
 	var rows [][]string
@@ -114,6 +143,12 @@ func (p *plan) print(env *cli.Env) {
 		cli.Table(env.Stdout, []string{"WRITTEN", "AUTHOR", "VERSION", "PATH"}, rows)
 	}
 	p.warnOfLiveValues(env)
+	for _, planned := range p.paths {
+		if copies := planned.GetConflictCopies(); len(copies) > 0 {
+			env.Warn("conflict copies of %s stay at %s", planned.GetPath(), cli.Some(copies))
+			env.Hint("if they have the secret, delete and erase them too")
+		}
+	}
 	if newer := p.pathsWith(func(e *apiv1.PlannedErasure) bool { return e.GetNewer() > 0 }); len(newer) > 0 {
 		env.Warn("versions that are newer than the current one stay, at %s", cli.Some(newer))
 	}

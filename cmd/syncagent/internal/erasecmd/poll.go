@@ -19,17 +19,23 @@ import (
 const firstPause, lastPause = 100 * time.Millisecond, time.Second
 
 // poll asks all hosts about some items, in as many questions as these need. A host is done when it has confirmed each question.
-type poll []*apiv1.ConfirmErasureRequest
+type poll struct {
+	requests []*apiv1.ConfirmErasureRequest
+	// objected has the peer IDs of the hosts that have answered with a reason. They may well have an erased version, so they still count
+	// after they have stopped.
+	objected map[string]bool
+}
 
-func newPoll(items []erasure.Item, empty []record.Tag) (p poll) {
-	for some := range slices.Chunk(items, erasure.MaxAsked) {
-		question := &apiv1.ErasureQuestion{Items: erasure.AppendItems(nil, some)}
+func newPoll(of *plan, items []erasure.Item, empty []record.Tag) *poll {
+	p := &poll{objected: map[string]bool{}}
+	for some := range slices.Chunk(erasure.Sorted(items), erasure.MaxAsked) { // so each question reads one range of a store
+		question := &apiv1.ErasureQuestion{Items: erasure.AppendItems(nil, some), Dirs: of.dirsAbove(some)}
 		for _, key := range empty {
 			if slices.ContainsFunc(some, func(i erasure.Item) bool { return i.Path == key }) {
 				question.Empty = append(question.Empty, key[:])
 			}
 		}
-		p = append(p, &apiv1.ConfirmErasureRequest{Question: question})
+		p.requests = append(p.requests, &apiv1.ConfirmErasureRequest{Question: question})
 	}
 	return p
 }
@@ -37,48 +43,86 @@ func newPoll(items []erasure.Item, empty []record.Tag) (p poll) {
 // answers is the result of one round.
 type answers struct {
 	hosts          []*apiv1.ErasureHost
-	judgeOtherwise []string // names of the hosts that have a newer policy, or show a version that an item names singly
+	skipped        []*apiv1.ErasureHost // ephemeral hosts that have stopped; they are not among hosts
+	judgeOtherwise []string             // names of the hosts that have a newer policy, or show a version that an item names singly
+
+	// By peer ID.
+	confirmed map[string]int  // how many questions
+	departed  map[string]bool // it is ephemeral, and has stopped
 }
 
-// once asks each question once, of the hosts that have not confirmed it.
-func (p poll) once(ctx context.Context, env *cli.Env) (a answers, err error) {
-	confirmed := map[string]int{}
-	for _, request := range p {
-		r, err := cli.Ask(ctx, env, env.Agent().Erasures.Confirm, request)
+// noteBeforeSigning notes the reasons that hosts gave before there was an order. All of them were behind then.
+func (p *poll) noteBeforeSigning(a *answers) {
+	for _, h := range a.hosts {
+		p.objected[h.GetPeerId()] = hasReasonBeside(h, erasure.Off, erasure.Behind)
+	}
+}
+
+// once asks each question once, of the hosts that have not confirmed it. With sparing, a host that is still at work on one question is not
+// asked the next ones: the number of rounds grows with the paths, so the cost of a round must not.
+func (p *poll) once(ctx context.Context, env *cli.Env, sparing bool) (*answers, error) {
+	a := &answers{confirmed: map[string]int{}, departed: map[string]bool{}}
+	var busy []string
+	for _, request := range p.requests {
+		spared := slices.DeleteFunc(slices.Clone(busy), func(id string) bool { return slices.Contains(request.GetSkip(), id) })
+		asked := &apiv1.ConfirmErasureRequest{Question: request.GetQuestion(), Skip: slices.Concat(request.GetSkip(), spared)}
+		r, err := cli.Ask(ctx, env, env.Agent().Erasures.Confirm, asked)
 		if err != nil {
-			return a, err
+			return nil, err
 		}
 		request.Skip = nil
 		for _, h := range r.GetHosts() {
 			id := h.GetPeerId()
-			a.add(h)
-			newer := slices.Contains(r.GetNewerPolicy(), id)
-			if (newer || slices.Contains(r.GetShowsSingle(), id)) && !slices.Contains(a.judgeOtherwise, h.GetName()) {
-				a.judgeOtherwise = append(a.judgeOtherwise, h.GetName())
+			if slices.Contains(spared, id) { // it only seems to confirm
+				continue
 			}
-			if h.GetConfirmed() {
-				confirmed[id]++
-			}
-			if h.GetConfirmed() && !newer {
+			a.add(h, r)
+			if h.GetConfirmed() && !slices.Contains(r.GetNewerPolicy(), id) {
 				request.Skip = append(request.Skip, id)
 			}
+			if sparing && hasReason(h, erasure.Working) {
+				busy = append(busy, id)
+			}
+			p.objected[id] = p.objected[id] || hasReasonBeside(h, erasure.Off)
 		}
 	}
-	for _, h := range a.hosts {
-		h.Confirmed = confirmed[h.GetPeerId()] == len(p)
-		if !h.Confirmed && len(h.Reasons) == 0 {
-			h.Reasons = []*apiv1.ErasureReason{{Code: string(erasure.Behind), Detail: "it has joined or left just now"}}
-		}
-	}
+	p.judge(a)
 	return a, nil
 }
 
-// add adds the reasons of one answer to those of its host.
-func (a *answers) add(answer *apiv1.ErasureHost) {
-	i := slices.IndexFunc(a.hosts, func(h *apiv1.ErasureHost) bool { return h.GetPeerId() == answer.GetPeerId() })
+// judge decides at the end of a round which hosts have confirmed, and which are skipped.
+func (p *poll) judge(a *answers) {
+	var counted []*apiv1.ErasureHost
+	for _, h := range a.hosts {
+		id := h.GetPeerId()
+		h.Confirmed = a.confirmed[id] == len(p.requests)
+		if !h.Confirmed && len(h.Reasons) == 0 {
+			h.Reasons = []*apiv1.ErasureReason{{Code: string(erasure.Behind), Detail: "it has joined or left just now"}}
+		}
+		if a.departed[id] && !p.objected[id] {
+			a.skipped = append(a.skipped, h)
+		} else {
+			counted = append(counted, h)
+		}
+	}
+	a.hosts = counted
+}
+
+// add adds the answer of a host to its others. It is part of the response r.
+func (a *answers) add(answer *apiv1.ErasureHost, r *apiv1.ConfirmErasureResponse) {
+	id := answer.GetPeerId()
+	if answer.GetConfirmed() {
+		a.confirmed[id]++
+	}
+	a.departed[id] = a.departed[id] || slices.Contains(r.GetDeparted(), id)
+	otherwise := slices.Contains(r.GetNewerPolicy(), id) || slices.Contains(r.GetShowsSingle(), id)
+	if otherwise && !slices.Contains(a.judgeOtherwise, answer.GetName()) {
+		a.judgeOtherwise = append(a.judgeOtherwise, answer.GetName())
+	}
+	i := slices.IndexFunc(a.hosts, func(h *apiv1.ErasureHost) bool { return h.GetPeerId() == id })
 	if i < 0 {
 		i = len(a.hosts)
-		a.hosts = append(a.hosts, &apiv1.ErasureHost{Name: answer.GetName(), PeerId: answer.GetPeerId()})
+		a.hosts = append(a.hosts, &apiv1.ErasureHost{Name: answer.GetName(), PeerId: id})
 	}
 	h := a.hosts[i]
 	for _, reason := range answer.GetReasons() {
@@ -89,17 +133,17 @@ func (a *answers) add(answer *apiv1.ErasureHost) {
 }
 
 // untilDone asks until all hosts have confirmed, only an operator can help the others, or the time is over.
-func (p poll) untilDone(ctx context.Context, env *cli.Env, limit time.Duration) ([]*apiv1.ErasureHost, error) {
+func (p *poll) untilDone(ctx context.Context, env *cli.Env, limit time.Duration) (*answers, error) {
 	bar := env.NewProgress("erasing", "")
 	defer bar.End()
 	end := time.Now().Add(limit)
 	for wait := firstPause; ; wait = min(2*wait, lastPause) {
-		a, err := p.once(ctx, env)
+		a, err := p.once(ctx, env, true)
 		if err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(a.hosts, mayConfirmSoon) || !time.Now().Before(end) {
-			return a.hosts, nil
+			return a, nil
 		}
 		var awaited []string
 		for _, h := range unconfirmed(a.hosts) {
@@ -114,10 +158,15 @@ func (p poll) untilDone(ctx context.Context, env *cli.Env, limit time.Duration) 
 
 // mayConfirmSoon reports whether a host has a reason that can end without an operator.
 func mayConfirmSoon(h *apiv1.ErasureHost) bool {
-	return slices.ContainsFunc(h.GetReasons(), func(r *apiv1.ErasureReason) bool {
-		reason := erasure.Reason(r.GetCode())
-		return reason != erasure.EarlierRelease && reason != erasure.SetAside
-	})
+	return hasReasonBeside(h, erasure.EarlierRelease, erasure.SetAside)
+}
+
+func hasReason(h *apiv1.ErasureHost, reason erasure.Reason) bool {
+	return slices.ContainsFunc(h.GetReasons(), func(r *apiv1.ErasureReason) bool { return r.GetCode() == string(reason) })
+}
+
+func hasReasonBeside(h *apiv1.ErasureHost, these ...erasure.Reason) bool {
+	return slices.ContainsFunc(h.GetReasons(), func(r *apiv1.ErasureReason) bool { return !slices.Contains(these, erasure.Reason(r.GetCode())) })
 }
 
 func unconfirmed(hosts []*apiv1.ErasureHost) []*apiv1.ErasureHost {

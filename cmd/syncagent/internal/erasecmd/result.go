@@ -16,6 +16,13 @@ type (
 		Paths  []pathJSON        `json:"paths"`
 		Signed bool              `json:"signed"`
 		Hosts  []api.MessageJSON `json:"hosts"`
+
+		Skipped []skippedJSON `json:"skipped"`
+		Known   bool          `json:"known"` // false: this host knows no version of the path, so it may be mistyped
+	}
+	skippedJSON struct {
+		Name   string `json:"name"`
+		PeerID string `json:"peer_id"`
 	}
 	pathJSON struct {
 		Path         string        `json:"path"`
@@ -31,12 +38,19 @@ type (
 	}
 )
 
-// printResult prints all that the command has found and done, with -o json. People have seen the plan already.
-func printResult(env *cli.Env, p *plan, signed bool, hosts []*apiv1.ErasureHost) {
+// printResult names the skipped hosts. With -o json it prints all that the command has found and done: people have seen the plan already.
+func printResult(env *cli.Env, p *plan, signed bool, a *answers) {
+	skipped, names := []skippedJSON{}, []string{}
+	for _, h := range a.skipped {
+		skipped, names = append(skipped, skippedJSON{h.GetName(), h.GetPeerId()}), append(names, h.GetName())
+	}
+	if len(names) > 0 {
+		env.Warn("ephemeral hosts that have stopped are skipped, and erase only if they return: %s", strings.Join(names, ", "))
+	}
 	if !env.JSON() {
 		return
 	}
-	result := resultJSON{Signed: signed, Hosts: cli.MessagesJSON(hosts)}
+	result := resultJSON{Signed: signed, Hosts: cli.MessagesJSON(a.hosts), Skipped: skipped, Known: len(p.empty) == 0}
 	for _, planned := range p.paths {
 		one := pathJSON{Path: planned.GetPath(), Stays: planned.GetStays(), Versions: []versionJSON{}, MoreVersions: planned.GetMoreVersions()}
 		for _, v := range planned.GetVersions() {
@@ -55,7 +69,8 @@ func conclude(env *cli.Env, p *plan, hosts []*apiv1.ErasureHost) error {
 		env.Note("erased on %s%s", count, p.caveat())
 	}
 	env.Note("an erasure does not reach backups, exports, free disk blocks, remote readers, removed hosts and services,\n" +
-		"  copies at other paths, chunks that the current value shares, or hashes; replace a secret that has leaked")
+		"  mirrors of users whose entry in local_rules lacks `control`, copies at other paths,\n" +
+		"  chunks that the current value shares, or hashes; replace a secret that has leaked")
 	if len(left) == 0 {
 		return nil
 	}
