@@ -50,6 +50,7 @@
 //	               and control_holds.go lists what a confirmation grants
 //	conflicts*.go  hands the conflicts of mode both to the mirrors, and reports those whose losers they have saved
 //	progress.go    answers --wait; hurry.go passes on that somebody waits
+//	uses.go        tells a rollout which files the mirrors use, and how they try a change
 //	alarms.go      derives alarms from states; overdue*.go adds those about waits and rollouts that do not end
 //	kept.go        has the store keep the versions that mirrors run
 //	copies*.go     asks the mirrors which versions they have, for an erasure

@@ -67,6 +67,8 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	s.good.known = r.GetBehindKnown()
 	if r.GetRevision() == 0 {
 		s.completeEarlier(r)
+	} else {
+		s.tests = r.GetTests()
 	}
 	return s, cmp.Or(waiting, aside, refused, unrendered, behind)
 }

@@ -193,7 +193,7 @@ func (one *Mirror) unrendered() []mirror.Planned {
 // note takes in the state of the mirror, with its changes.
 func (g *waveGate) note(s *state) {
 	g.setMirror(*s)
-	g.aside.setMirror(state{template: s.template, commands: s.commands})
+	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands})
 	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
 	g.noteClaims(s, refuses)
 	if refuses && !s.failsInPlace() {
@@ -214,6 +214,13 @@ func (g *waveGate) setMirror(s state) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.mirror = s
+}
+
+// isStepped reports whether the mirror takes the steps of rollouts.
+func (g *waveGate) isStepped() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mirror.status.GetRollouts()
 }
 
 // lastVerdict returns state.last as the gate has noted it.
@@ -249,7 +256,7 @@ func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-c
 // one runs, looked is not nil, and is closed when decide knows more.
 func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
 	now := time.Now()
-	whole, err := awaitedOf(g.Store, pending)
+	whole, err := awaitedOf(g.Store, pending, g.isStepped())
 	awaited, later := g.narrow(whole)
 	change := nameOfChange(awaited)
 	if err == nil && g.isNew(change) {

@@ -19,8 +19,8 @@ import (
 
 // Bits of waveSettings.Tests.
 const (
-	testsMirror   = uint32(apiv1.WaveTest_WAVE_TEST_MIRROR)
-	testsTemplate = uint32(apiv1.WaveTest_WAVE_TEST_TEMPLATE)
+	testsMirror   = uint32(progress.TestMirror)
+	testsTemplate = uint32(progress.TestTemplate)
 	testsCheck    = uint32(progress.TestCheck)
 	testsCommand  = uint32(progress.TestCommand)
 	testsProbe    = uint32(progress.TestProbe)
@@ -40,7 +40,7 @@ func commandsOf(o *mirror.Options) (tests uint32) {
 	return tests
 }
 
-// kindOf returns the bit of Tests for a mode. A template and a mirror of the same value feed different programs.
+// kindOf returns the bit of Tests for a mode.
 func kindOf(mode string) uint32 {
 	if mode == api.ModeTemplate {
 		return testsTemplate
@@ -83,11 +83,15 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	}
 	s.waves.fromOtherHost(q.GetChange()[:min(len(q.GetChange()), wavesPaths)])
 	change, err := waitingOf(q.GetChange())
-	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy())) > wavesPaths {
+	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy()), len(q.GetUsesOf())) > wavesPaths {
 		return nil, cmp.Or(err, errors.New("too many paths"))
 	}
 	mayRead := func(path string) bool {
 		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
+	}
+	if len(q.GetUsesOf()) > 0 {
+		uses, err := s.uses(q.GetUsesOf(), mayRead)
+		return &apiv1.WaveAnswer{Uses: uses}, err
 	}
 	if len(q.GetWhy()) > 0 {
 		return explain(s.states(), q.GetWhy(), mayRead), nil

@@ -307,18 +307,23 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 
 // counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.
 func (q inquiry) counts(path string, f finding, m *state) bool {
-	sameTemplate := func(digest string) bool { return q.template == "" || digest == "" || digest == q.template }
+	asking := roleOf(q.tests, q.template)
 	switch {
-	case f.outcome == untested, f.outcome == unwritten, m.gate.Tests&q.tests != q.tests:
+	case f.outcome == untested, f.outcome == unwritten:
 		return false
 	case f.outcome != healthy:
-		return sameTemplate(m.template)
+		return roleOf(m.gate.Tests, m.template).CountsFor(asking)
 	}
-	needs := progress.Tests(q.tests) & (progress.TestCheck | progress.TestProbe)
+	needs := progress.Role{Tests: asking.Tests & (progress.TestCheck | progress.TestProbe), Template: q.template}
 	if q.commands[path] {
-		needs |= progress.TestCommand
+		needs.Tests |= progress.TestCommand
 	}
-	return f.verdict.Result == progress.ResultPassed && f.verdict.Tests.Has(needs) && sameTemplate(f.verdict.Template)
+	ran := progress.Role{Tests: f.verdict.Tests, Template: f.verdict.Template} // the template may have changed since
+	return f.verdict.Result == progress.ResultPassed && roleOf(m.gate.Tests, "").CountsFor(asking) && ran.CountsFor(needs)
+}
+
+func roleOf(tests uint32, template string) progress.Role {
+	return progress.Role{Tests: progress.Tests(tests), Template: template}
 }
 
 // addBlocker passes on what keeps the change at a gate.

@@ -226,7 +226,7 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 				continue
 			}
 		}
-		proves := w.gate.Tests&q.GetTests() == q.GetTests() && w.status.GetUnchecked() == ""
+		proves := roleOf(w.gate.Tests, "").CountsFor(roleOf(q.GetTests(), "")) && w.status.GetUnchecked() == ""
 		if !proves && len(w.good.behind) == 0 {
 			continue // it may run what the asking mirror would refuse
 		}

@@ -13,9 +13,9 @@ import (
 // This file has all that the waves read in the store.
 
 // awaitedOf returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
-// rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
-// rollout was taken back; and what somebody confirmed for all hosts.
-func awaitedOf(store staging.Store, change []mirror.Planned) (of []mirror.Planned, err error) {
+// rollout shows or ends, if the mirror is stepped by it, for somebody looks after it then; a return to an earlier version, since its
+// author lost the right to write or a rollout was taken back; and what somebody confirmed for all hosts.
+func awaitedOf(store staging.Store, change []mirror.Planned, stepped bool) (of []mirror.Planned, err error) {
 	if len(change) == 0 {
 		return nil, nil
 	}
@@ -41,7 +41,8 @@ func awaitedOf(store staging.Store, change []mirror.Planned) (of []mirror.Planne
 		if err != nil {
 			return nil, err
 		}
-		if !byRollout && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
+		lookedAfter := byRollout && stepped
+		if !lookedAfter && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
 			of = append(of, p)
 		}
 	}

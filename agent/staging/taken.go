@@ -93,6 +93,30 @@ func (r *Taken) take(prefix, plan string, at uint64) bool {
 	return true
 }
 
+// has reports whether the files of this host show the plan of a write, or have shown it.
+func (r *Taken) has(write record.ID) bool {
+	if r == nil {
+		return true
+	}
+	ofWrite := func(plan string) bool {
+		v, _, err := record.ParseVersion(plan)
+		return err == nil && v.Write == write
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, now := range r.taken {
+		if ofWrite(now.Plan) {
+			return true
+		}
+	}
+	for _, plan := range slices.Backward(r.left) {
+		if ofWrite(plan) {
+			return true
+		}
+	}
+	return false
+}
+
 // leave notes that the files of this host show no rollout of a prefix.
 func (r *Taken) leave(prefix string, at uint64) {
 	if r == nil {

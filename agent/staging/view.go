@@ -109,13 +109,28 @@ func (n *View) loadAbove(path string) error {
 }
 
 // ByRollout reports whether the files of this host have a version of a path because of a rollout, or had it before that ended. Somebody
-// looks after such a change, so nobody has to wait for other hosts.
+// looks after such a change, so nobody has to wait for other hosts. That is not so on a host that the steps have missed.
 func (n *View) ByRollout(path string, v record.Version) (bool, error) {
 	if err := n.loadAbove(path); err != nil {
 		return false, err
 	}
 	_, changed, err := n.replaced(path)
-	return changed || err == nil && n.repeats(path, v), err
+	if changed || err != nil {
+		return changed, err
+	}
+	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool { return n.endedWith(at, v) && n.hasTaken(at) }), nil
+}
+
+// hasTaken reports whether this host has taken the last rollout that had a value at a path. One write has put that value and its plan.
+func (n *View) hasTaken(at string) bool {
+	history, _ := n.History(at, false) // without it the host waits for its turn
+	var last record.Version
+	for _, item := range history {
+		if !item.Deleted && item.Version.Compare(last) > 0 {
+			last = item.Version
+		}
+	}
+	return n.store.taken.has(last.Write)
 }
 
 // prefixesOf returns all prefixes that cover a path, the shortest first. The empty path is the root.
@@ -281,10 +296,13 @@ func (n *View) endOfRollout(at string) (end record.Version, ended bool) {
 
 // repeats reports whether the write that put a version ended a rollout of its value: hosts that took the rollout have it already.
 func (n *View) repeats(path string, v record.Version) bool {
-	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool {
-		end, ended := n.endOfRollout(at)
-		return ended && end.Write == v.Write
-	})
+	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool { return n.endedWith(at, v) })
+}
+
+// endedWith reports whether the write of a version has deleted a value of a rollout.
+func (n *View) endedWith(at string, v record.Version) bool {
+	end, ended := n.endOfRollout(at)
+	return ended && end.Write == v.Write
 }
 
 // rolloutPaths returns all paths where a rollout could put a value for a path.

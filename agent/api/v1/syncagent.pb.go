@@ -598,7 +598,7 @@ func (x MirrorActivity_Doing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorActivity_Doing.Descriptor instead.
 func (MirrorActivity_Doing) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type Verdict_Result int32
@@ -656,7 +656,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type MirrorHold_Kind int32
@@ -739,7 +739,7 @@ func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorHold_Kind.Descriptor instead.
 func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -798,7 +798,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131, 0}
 }
 
 type LockRequest_Need int32
@@ -854,7 +854,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2242,7 +2242,9 @@ type HostProgress struct {
 	// Why a change waits there for other hosts, although nothing has failed; may be empty.
 	Waiting string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	// Only from Wait, above STAGE_STORED. Absent: the host was not asked, has not answered in time, or runs an earlier release.
-	Activity      *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
+	Activity *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
+	// Only for a RolloutRequest with uses_of.
+	Uses          *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2361,6 +2363,130 @@ func (x *HostProgress) GetActivity() *MirrorActivity {
 	return nil
 }
 
+func (x *HostProgress) GetUses() *FileUses {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+// FileUses says how the mirrors and templates of a host use some paths.
+type FileUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	List          []*FileUse             `protobuf:"bytes,1,rep,name=list,proto3" json:"list,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileUses) Reset() {
+	*x = FileUses{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileUses) ProtoMessage() {}
+
+func (x *FileUses) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileUses.ProtoReflect.Descriptor instead.
+func (*FileUses) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *FileUses) GetList() []*FileUse {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
+// FileUse is one mirror or template, with the paths that it tests in the same way.
+type FileUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their places in the question, from 0.
+	Paths []uint32 `protobuf:"varint,1,rep,packed,name=paths,proto3" json:"paths,omitempty"`
+	// As in WaveQuestion, but with a command only if one runs for these paths. 0: a service of an earlier release does not say.
+	Tests    uint32 `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
+	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
+	// Its files take the steps of rollouts.
+	Rollouts      bool `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileUse) Reset() {
+	*x = FileUse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileUse) ProtoMessage() {}
+
+func (x *FileUse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileUse.ProtoReflect.Descriptor instead.
+func (*FileUse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *FileUse) GetPaths() []uint32 {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *FileUse) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *FileUse) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *FileUse) GetRollouts() bool {
+	if x != nil {
+		return x.Rollouts
+	}
+	return false
+}
+
 // MirrorActivity tells what the mirrors of a host do with some paths. It is for people, and decides nothing.
 type MirrorActivity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2381,7 +2507,7 @@ type MirrorActivity struct {
 
 func (x *MirrorActivity) Reset() {
 	*x = MirrorActivity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2519,7 @@ func (x *MirrorActivity) String() string {
 func (*MirrorActivity) ProtoMessage() {}
 
 func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2532,7 @@ func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorActivity.ProtoReflect.Descriptor instead.
 func (*MirrorActivity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MirrorActivity) GetDoing() MirrorActivity_Doing {
@@ -2459,14 +2585,17 @@ type RolloutRequest struct {
 	Timeout *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// A host that is done with the entries, but not with a delete below the path, gets an error. That question may outlast the timeout.
 	// If no entry is left, the call then fails with the code replicas. Earlier agents refuse this field.
-	Removals      bool `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
+	Removals bool `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
+	// In place of the progress below the path: how do the hosts use these paths? At most 500; they need not exist. Each host that may read
+	// one answers with uses or an error, or with neither if it runs an earlier release. Earlier agents refuse this field.
+	UsesOf        []string `protobuf:"bytes,4,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2478,7 +2607,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2491,7 +2620,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RolloutRequest) GetPath() string {
@@ -2515,6 +2644,13 @@ func (x *RolloutRequest) GetRemovals() bool {
 	return false
 }
 
+func (x *RolloutRequest) GetUsesOf() []string {
+	if x != nil {
+		return x.UsesOf
+	}
+	return nil
+}
+
 type RolloutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Entries that this agent shows at and below the path; or 1, and the path is deleted.
@@ -2530,7 +2666,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2678,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2691,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RolloutResponse) GetPaths() int64 {
@@ -2599,7 +2735,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2747,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2760,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RestoreRequest) GetPath() string {
@@ -2662,7 +2798,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2810,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2823,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClockRequest) GetPaths() []string {
@@ -2729,7 +2865,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2741,7 +2877,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2754,7 +2890,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ClockResponse) GetHlc() string {
@@ -2800,7 +2936,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2948,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +2961,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RelayRequest) GetWrite() []byte {
@@ -2865,7 +3001,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2877,7 +3013,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +3026,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Condition) GetIfVersion() string {
@@ -2932,7 +3068,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3080,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3093,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetRequest) GetPath() string {
@@ -2983,7 +3119,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3131,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3144,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -3057,7 +3193,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3205,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3218,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3204,7 +3340,7 @@ type Gaps struct {
 
 func (x *Gaps) Reset() {
 	*x = Gaps{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3352,7 @@ func (x *Gaps) String() string {
 func (*Gaps) ProtoMessage() {}
 
 func (x *Gaps) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3365,7 @@ func (x *Gaps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
 func (*Gaps) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Gaps) GetDenied() bool {
@@ -3308,7 +3444,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3456,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3469,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -3366,7 +3502,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3514,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3527,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -3410,7 +3546,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3422,7 +3558,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3435,7 +3571,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -3461,7 +3597,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3609,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3622,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -3527,7 +3663,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3675,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3688,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -3578,7 +3714,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3590,7 +3726,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3603,7 +3739,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Event) GetType() EventType {
@@ -3649,7 +3785,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3797,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3810,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 type StatusResponse struct {
@@ -3726,7 +3862,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3874,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3887,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -3967,7 +4103,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4115,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4128,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -4033,7 +4169,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4045,7 +4181,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4058,7 +4194,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -4080,7 +4216,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4228,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4241,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -4132,7 +4268,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +4280,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +4293,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -4182,7 +4318,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4330,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4343,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -4256,7 +4392,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4404,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4417,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Index) GetName() string {
@@ -4337,7 +4473,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4349,7 +4485,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4362,7 +4498,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Alarm) GetCode() string {
@@ -4438,7 +4574,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4586,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4599,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -4617,7 +4753,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4765,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4778,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -4830,7 +4966,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4978,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4991,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -4931,7 +5067,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5079,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5092,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Trigger) GetPath() string {
@@ -5016,7 +5152,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5164,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5177,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 type PeersResponse struct {
@@ -5054,7 +5190,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5202,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5215,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -5104,7 +5240,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5252,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5265,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 type PausePeersResponse struct {
@@ -5140,7 +5276,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5288,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5301,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 type ResumePeersRequest struct {
@@ -5176,7 +5312,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5188,7 +5324,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5201,7 +5337,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 type ResumePeersResponse struct {
@@ -5212,7 +5348,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5360,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5373,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 type ResetMirrorRequest struct {
@@ -5252,7 +5388,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5264,7 +5400,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5277,7 +5413,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -5309,7 +5445,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5321,7 +5457,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5334,7 +5470,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -5383,7 +5519,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5531,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5544,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -5455,7 +5591,7 @@ type MirrorHold struct {
 
 func (x *MirrorHold) Reset() {
 	*x = MirrorHold{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5603,7 @@ func (x *MirrorHold) String() string {
 func (*MirrorHold) ProtoMessage() {}
 
 func (x *MirrorHold) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5616,7 @@ func (x *MirrorHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
 func (*MirrorHold) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MirrorHold) GetKind() MirrorHold_Kind {
@@ -5535,7 +5671,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5683,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5696,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -5627,7 +5763,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5775,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5788,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 type IDResponse struct {
@@ -5672,7 +5808,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5684,7 +5820,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5697,7 +5833,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *IDResponse) GetName() string {
@@ -5747,7 +5883,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5895,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +5908,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -5809,7 +5945,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5957,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5970,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -5887,7 +6023,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5899,7 +6035,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5912,7 +6048,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type ReloadResponse struct {
@@ -5931,7 +6067,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6079,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6092,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -5995,7 +6131,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6007,7 +6143,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6020,7 +6156,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 type ScrubResponse struct {
@@ -6031,7 +6167,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6043,7 +6179,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6056,7 +6192,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 type ResetClockRequest struct {
@@ -6067,7 +6203,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6215,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6228,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 type ResetClockResponse struct {
@@ -6109,7 +6245,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6121,7 +6257,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6134,7 +6270,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -6166,7 +6302,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6314,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6327,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 type BackupResponse struct {
@@ -6223,7 +6359,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6235,7 +6371,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6248,7 +6384,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -6350,7 +6486,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6498,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6511,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -6428,7 +6564,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6440,7 +6576,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6453,7 +6589,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -6541,7 +6677,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6553,7 +6689,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6566,7 +6702,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -6604,7 +6740,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6616,7 +6752,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6629,7 +6765,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -6673,7 +6809,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6685,7 +6821,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6698,7 +6834,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -6747,7 +6883,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6895,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6908,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -6820,7 +6956,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6832,7 +6968,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6845,7 +6981,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -6866,7 +7002,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6878,7 +7014,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6891,7 +7027,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -6916,7 +7052,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6928,7 +7064,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6941,7 +7077,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 type LogResponse struct {
@@ -6955,7 +7091,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6967,7 +7103,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6980,7 +7116,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -7020,7 +7156,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +7168,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +7181,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -7129,7 +7265,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7141,7 +7277,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7154,7 +7290,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -7215,7 +7351,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7227,7 +7363,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7240,7 +7376,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -7331,7 +7467,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7343,7 +7479,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7356,7 +7492,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -7410,7 +7546,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7422,7 +7558,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7435,7 +7571,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -7485,7 +7621,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7497,7 +7633,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7510,7 +7646,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -7539,7 +7675,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7551,7 +7687,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7564,7 +7700,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -7597,7 +7733,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7609,7 +7745,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7622,7 +7758,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -7666,7 +7802,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7678,7 +7814,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7691,7 +7827,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -7737,7 +7873,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7749,7 +7885,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7762,7 +7898,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PathChange) GetPath() string {
@@ -7826,7 +7962,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7838,7 +7974,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7851,7 +7987,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -7877,7 +8013,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +8025,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +8038,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -7924,7 +8060,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7936,7 +8072,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7949,7 +8085,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -7980,7 +8116,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7992,7 +8128,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8005,7 +8141,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -8040,7 +8176,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8188,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8201,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -8105,7 +8241,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8117,7 +8253,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8130,7 +8266,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -8210,7 +8346,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8358,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8371,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -8293,7 +8429,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8305,7 +8441,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8318,7 +8454,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -8373,7 +8509,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8385,7 +8521,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8398,7 +8534,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -8433,7 +8569,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8445,7 +8581,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8458,7 +8594,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -8487,7 +8623,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8635,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8648,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -8541,7 +8677,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8553,7 +8689,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8566,7 +8702,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -8592,7 +8728,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8604,7 +8740,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8617,7 +8753,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -8655,7 +8791,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8667,7 +8803,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8680,7 +8816,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Host) GetName() string {
@@ -8824,7 +8960,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8836,7 +8972,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8849,7 +8985,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -9053,7 +9189,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9065,7 +9201,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9078,7 +9214,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -9112,7 +9248,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +9260,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +9273,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -9199,14 +9335,16 @@ type WaveQuestion struct {
 	// With a change, in a network of more than 65 members.
 	Follower *WaveFollower `protobuf:"bytes,70,opt,name=follower,proto3" json:"follower,omitempty"`
 	// In place of all the above, and no question: the asker has other news about the change with this topic. See WaveFollower.follows.
-	NewsAbout     []byte `protobuf:"bytes,71,opt,name=news_about,json=newsAbout,proto3" json:"news_about,omitempty"`
+	NewsAbout []byte `protobuf:"bytes,71,opt,name=news_about,json=newsAbout,proto3" json:"news_about,omitempty"`
+	// In place of all the above: how does the host use these paths? At most 256.
+	UsesOf        []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9356,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9369,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -9339,6 +9477,13 @@ func (x *WaveQuestion) GetNewsAbout() []byte {
 	return nil
 }
 
+func (x *WaveQuestion) GetUsesOf() []string {
+	if x != nil {
+		return x.UsesOf
+	}
+	return nil
+}
+
 // WaveFollower asks for what lets a host wait without asking the first hosts.
 type WaveFollower struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9358,7 +9503,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9370,7 +9515,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9383,7 +9528,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -9436,7 +9581,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9448,7 +9593,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9461,7 +9606,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -9505,7 +9650,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9517,7 +9662,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9530,7 +9675,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -9595,7 +9740,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9607,7 +9752,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9620,7 +9765,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -9651,7 +9796,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9663,7 +9808,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9676,7 +9821,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -9711,7 +9856,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9723,7 +9868,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9736,7 +9881,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -9765,7 +9910,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9777,7 +9922,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9790,7 +9935,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -9834,7 +9979,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +9991,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +10004,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -9942,7 +10087,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9954,7 +10099,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9967,7 +10112,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -9985,7 +10130,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +10142,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +10155,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 type OrdersRequest struct {
@@ -10021,7 +10166,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10033,7 +10178,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10046,7 +10191,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 // OrdersResponse is one order.
@@ -10066,7 +10211,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10078,7 +10223,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10091,7 +10236,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -10140,7 +10285,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10152,7 +10297,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10165,7 +10310,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -10198,7 +10343,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10210,7 +10355,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10223,7 +10368,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -10267,7 +10412,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10279,7 +10424,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10292,7 +10437,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -10336,7 +10481,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10348,7 +10493,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10361,7 +10506,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -10393,7 +10538,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10405,7 +10550,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10418,7 +10563,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -10455,7 +10600,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10612,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10480,7 +10625,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -10517,7 +10662,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10529,7 +10674,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10542,7 +10687,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -10572,7 +10717,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10584,7 +10729,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10597,7 +10742,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -10640,14 +10785,16 @@ type WaveAnswer struct {
 	Signature *WaveSignature `protobuf:"bytes,50,opt,name=signature,proto3" json:"signature,omitempty"`
 	News      *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
 	// To a question with why.
-	Activity      *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
+	Activity *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
+	// To a question with uses_of.
+	Uses          *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10659,7 +10806,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10672,7 +10819,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -10787,6 +10934,13 @@ func (x *WaveAnswer) GetActivity() *MirrorActivity {
 	return nil
 }
 
+func (x *WaveAnswer) GetUses() *FileUses {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
 // WaveObstacle is wave.Blocker.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10804,7 +10958,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10816,7 +10970,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10829,7 +10983,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -10939,7 +11093,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10951,7 +11105,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10964,7 +11118,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -11140,7 +11294,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11152,7 +11306,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11165,7 +11319,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -11218,7 +11372,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11230,7 +11384,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11243,7 +11397,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -11356,7 +11510,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11368,7 +11522,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11381,7 +11535,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11416,7 +11570,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11428,7 +11582,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11441,7 +11595,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11491,7 +11645,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11503,7 +11657,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11516,7 +11670,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -11572,7 +11726,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11584,7 +11738,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11597,7 +11751,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -11630,7 +11784,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11642,7 +11796,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11655,7 +11809,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -11703,7 +11857,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11715,7 +11869,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11728,7 +11882,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -11761,7 +11915,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11773,7 +11927,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11786,7 +11940,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Conflict) GetPath() string {
@@ -11862,7 +12016,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11874,7 +12028,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11887,7 +12041,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -11943,7 +12097,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12109,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12122,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -12025,7 +12179,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12037,7 +12191,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12050,7 +12204,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -12125,7 +12279,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12137,7 +12291,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12150,7 +12304,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -12258,7 +12412,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12424,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12437,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -12349,7 +12503,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12361,7 +12515,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12374,7 +12528,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -12414,7 +12568,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12426,7 +12580,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12439,7 +12593,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12483,7 +12637,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12495,7 +12649,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12508,7 +12662,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -12555,7 +12709,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +12721,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12580,7 +12734,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -12668,7 +12822,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12680,7 +12834,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12693,7 +12847,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -12759,7 +12913,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12771,7 +12925,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12784,7 +12938,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -12900,7 +13054,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12912,7 +13066,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12925,7 +13079,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 type WaitingResponse struct {
@@ -12938,7 +13092,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12950,7 +13104,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12963,7 +13117,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -12988,7 +13142,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13000,7 +13154,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13013,7 +13167,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -13054,7 +13208,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13066,7 +13220,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13111,7 +13265,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13123,7 +13277,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13205,7 +13359,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13217,7 +13371,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13343,7 +13497,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13355,7 +13509,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13368,7 +13522,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -13406,7 +13560,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13418,7 +13572,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13431,7 +13585,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -13629,7 +13783,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
 	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
 	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\x12\x1c\n" +
-	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xf2\x02\n" +
+	"\tunreached\x18\x14 \x03(\tR\tunreached\"\x9e\x03\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -13645,7 +13799,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\ttriggered\x18\n" +
 	" \x01(\x03R\ttriggered\x12\x18\n" +
 	"\awaiting\x18\v \x01(\tR\awaiting\x128\n" +
-	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"\xd1\x02\n" +
+	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
+	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"5\n" +
+	"\bFileUses\x12)\n" +
+	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"m\n" +
+	"\aFileUse\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\rR\x05paths\x12\x14\n" +
+	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
+	"\btemplate\x18\x03 \x01(\tR\btemplate\x12\x1a\n" +
+	"\brollouts\x18\x04 \x01(\bR\brollouts\"\xd1\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
@@ -13658,11 +13820,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rDOING_WRITING\x10\x01\x12\x12\n" +
 	"\x0eDOING_CHECKING\x10\x02\x12\x13\n" +
 	"\x0fDOING_RELOADING\x10\x03\x12\x11\n" +
-	"\rDOING_PROBING\x10\x04\"u\n" +
+	"\rDOING_PROBING\x10\x04\"\x8e\x01\n" +
 	"\x0eRolloutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1a\n" +
-	"\bremovals\x18\x03 \x01(\bR\bremovals\"\x8d\x01\n" +
+	"\bremovals\x18\x03 \x01(\bR\bremovals\x12\x17\n" +
+	"\auses_of\x18\x04 \x03(\tR\x06usesOf\"\x8d\x01\n" +
 	"\x0fRolloutResponse\x12\x14\n" +
 	"\x05paths\x18\x01 \x01(\x03R\x05paths\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -14228,7 +14391,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\xf1\x03\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\x8a\x04\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -14245,7 +14408,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aerasure\x18< \x01(\v2\x1d.syncagent.v1.ErasureQuestionR\aerasure\x126\n" +
 	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\x12\x1d\n" +
 	"\n" +
-	"news_about\x18G \x01(\fR\tnewsAbout\"\x8a\x01\n" +
+	"news_about\x18G \x01(\fR\tnewsAbout\x12\x17\n" +
+	"\auses_of\x18U \x03(\tR\x06usesOf\"\x8a\x01\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
@@ -14335,7 +14499,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\xab\x05\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xd7\x05\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -14354,7 +14518,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06passed\x18) \x03(\tR\x06passed\x129\n" +
 	"\tsignature\x182 \x01(\v2\x1b.syncagent.v1.WaveSignatureR\tsignature\x12*\n" +
 	"\x04news\x183 \x01(\v2\x16.syncagent.v1.WaveNewsR\x04news\x128\n" +
-	"\bactivity\x18F \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"m\n" +
+	"\bactivity\x18F \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
+	"\x04uses\x18U \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -14694,7 +14859,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 162)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 164)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -14727,413 +14892,418 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaitRequest)(nil),                // 28: syncagent.v1.WaitRequest
 	(*WaitResponse)(nil),               // 29: syncagent.v1.WaitResponse
 	(*HostProgress)(nil),               // 30: syncagent.v1.HostProgress
-	(*MirrorActivity)(nil),             // 31: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 32: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 33: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 34: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 35: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 36: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 37: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 38: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 39: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 40: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 41: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 42: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 43: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 44: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 45: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 46: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 47: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 48: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 49: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 50: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 51: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 52: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 53: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 54: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 55: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 56: syncagent.v1.Index
-	(*Alarm)(nil),                      // 57: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 58: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 59: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 60: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 61: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 62: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 63: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 64: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 65: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 66: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 67: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 68: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 69: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 70: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 71: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 72: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 73: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 74: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 75: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 76: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 77: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 78: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 79: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 80: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 81: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 82: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 83: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 84: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 85: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 86: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 87: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 88: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 89: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 90: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 91: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 92: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 93: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 94: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 95: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 96: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 97: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 98: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 99: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 100: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 101: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 102: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 103: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 104: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 105: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 106: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 107: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 108: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 109: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 110: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 111: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 112: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 113: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 114: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 115: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 116: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 117: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 118: syncagent.v1.Host
-	(*HostReport)(nil),                 // 119: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 120: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 121: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 122: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 123: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 124: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 125: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 126: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 127: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 128: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 129: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 130: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 131: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 132: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 133: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 134: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 135: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 136: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 137: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 138: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 139: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 140: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 141: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 142: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 143: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 144: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 145: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 146: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 147: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 148: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 149: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 150: syncagent.v1.LockRequest
-	(*LockAnswer)(nil),                 // 151: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 152: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 153: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 154: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 155: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 156: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 157: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 158: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 159: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 160: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 161: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 162: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 163: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 164: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 165: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 166: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 167: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 168: syncagent.v1.WaitingHost
-	nil,                                // 169: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 170: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 171: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 172: syncagent.v1.KnownResponse.Answer
-	nil,                                // 173: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 174: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 175: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 176: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 177: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 178: google.protobuf.MethodOptions
+	(*FileUses)(nil),                   // 31: syncagent.v1.FileUses
+	(*FileUse)(nil),                    // 32: syncagent.v1.FileUse
+	(*MirrorActivity)(nil),             // 33: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 34: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 35: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 36: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 37: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 38: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 39: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 40: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 41: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 42: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 43: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 44: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 45: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 46: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 47: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 48: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 49: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 50: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 51: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 52: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 53: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 54: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 55: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 56: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 57: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 58: syncagent.v1.Index
+	(*Alarm)(nil),                      // 59: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 60: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 61: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 62: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 63: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 64: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 65: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 66: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 67: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 68: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 69: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 70: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 71: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 72: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 73: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 74: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 75: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 76: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 77: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 78: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 79: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 80: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 81: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 82: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 83: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 84: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 85: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 86: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 87: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 88: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 89: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 90: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 91: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 92: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 93: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 94: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 95: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 96: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 97: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 98: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 99: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 100: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 101: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 102: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 103: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 104: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 105: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 106: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 107: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 108: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 109: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 110: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 111: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 112: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 113: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 114: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 115: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 116: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 117: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 118: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 119: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 120: syncagent.v1.Host
+	(*HostReport)(nil),                 // 121: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 122: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 123: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 124: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 125: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 126: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 127: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 128: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 129: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 130: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 131: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 132: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 133: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 134: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 135: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 136: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 137: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 138: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 139: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 140: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 141: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 142: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 143: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 144: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 145: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 146: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 147: syncagent.v1.ReportMirrorRequest
+	(*HeldFiles)(nil),                  // 148: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 149: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 150: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 151: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 152: syncagent.v1.LockRequest
+	(*LockAnswer)(nil),                 // 153: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 154: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 155: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 156: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 157: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 158: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 159: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 160: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 161: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 162: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 163: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 164: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 165: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 166: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 167: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 168: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 169: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 170: syncagent.v1.WaitingHost
+	nil,                                // 171: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 172: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 173: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 174: syncagent.v1.KnownResponse.Answer
+	nil,                                // 175: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 176: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 177: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 178: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 179: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 180: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	176, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	176, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	176, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	177, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	178, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	178, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	178, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	179, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	16,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	17,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	18,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	19,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	23,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	20,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	108, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	110, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	15,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	169, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	170, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	171, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	172, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	177, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	171, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	172, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	173, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	174, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	179, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	30,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	31,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
-	9,   // 22: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	177, // 23: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	30,  // 24: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	113, // 25: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	38,  // 26: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	15,  // 27: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 28: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	15,  // 29: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	42,  // 30: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	48,  // 31: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 32: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	15,  // 33: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	57,  // 34: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	58,  // 35: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	59,  // 36: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	61,  // 37: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	56,  // 38: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	51,  // 39: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	57,  // 40: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	176, // 41: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	51,  // 42: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	176, // 43: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	60,  // 44: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	10,  // 45: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	58,  // 46: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	11,  // 47: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	71,  // 48: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	177, // 49: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	176, // 50: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	87,  // 51: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	90,  // 52: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	88,  // 53: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	89,  // 54: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	95,  // 55: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	90,  // 56: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	176, // 57: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	104, // 58: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	103, // 59: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	99,  // 60: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	100, // 61: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	101, // 62: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	102, // 63: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	102, // 64: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	98,  // 65: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	103, // 66: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	15,  // 67: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	15,  // 68: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	176, // 69: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	107, // 70: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	15,  // 71: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	111, // 72: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 73: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 74: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	16,  // 75: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	37,  // 76: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	113, // 77: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	15,  // 78: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	177, // 79: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	118, // 80: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 81: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	119, // 82: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 83: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	176, // 84: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	57,  // 85: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	168, // 86: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	143, // 87: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	142, // 88: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	121, // 89: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	173, // 90: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	140, // 91: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	120, // 92: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	176, // 93: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	156, // 94: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	141, // 95: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	139, // 96: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	123, // 97: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	125, // 98: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	126, // 99: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	144, // 100: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	127, // 101: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	130, // 102: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	15,  // 103: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	139, // 104: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	137, // 105: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	138, // 106: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	174, // 107: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	12,  // 108: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	144, // 109: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	156, // 110: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	127, // 111: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	124, // 112: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	31,  // 113: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	59,  // 114: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	61,  // 115: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	165, // 116: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	163, // 117: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	156, // 118: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	156, // 119: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	149, // 120: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	156, // 121: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	147, // 122: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	146, // 123: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	175, // 124: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	148, // 125: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	60,  // 126: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	60,  // 127: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	156, // 128: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	156, // 129: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	155, // 130: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	152, // 131: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	150, // 132: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	13,  // 133: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	154, // 134: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	154, // 135: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	154, // 136: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	156, // 137: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	164, // 138: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	159, // 139: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	157, // 140: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	156, // 141: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	155, // 142: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	153, // 143: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	157, // 144: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	156, // 145: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	151, // 146: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	68,  // 147: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	160, // 148: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	156, // 149: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	71,  // 150: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	69,  // 151: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	108, // 152: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	162, // 153: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	161, // 154: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	60,  // 155: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	60,  // 156: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	168, // 157: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	176, // 158: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	15,  // 159: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	176, // 160: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	176, // 161: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	178, // 162: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	14,  // 163: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	16,  // 164: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	39,  // 165: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	41,  // 166: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	44,  // 167: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	17,  // 168: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	19,  // 169: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	46,  // 170: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	24,  // 171: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	28,  // 172: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	34,  // 173: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	35,  // 174: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	37,  // 175: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	112, // 176: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	114, // 177: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	32,  // 178: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	26,  // 179: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	49,  // 180: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	62,  // 181: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	64,  // 182: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	66,  // 183: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	73,  // 184: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	77,  // 185: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	70,  // 186: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	109, // 187: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	79,  // 188: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	81,  // 189: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	83,  // 190: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	68,  // 191: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	145, // 192: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	21,  // 193: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	52,  // 194: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	54,  // 195: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	116, // 196: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	166, // 197: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	75,  // 198: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	85,  // 199: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	91,  // 200: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	93,  // 201: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	96,  // 202: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	105, // 203: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	128, // 204: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	131, // 205: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	133, // 206: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	135, // 207: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	20,  // 208: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	40,  // 209: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	43,  // 210: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	45,  // 211: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	20,  // 212: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	20,  // 213: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	47,  // 214: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	25,  // 215: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	29,  // 216: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	20,  // 217: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	36,  // 218: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	20,  // 219: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	20,  // 220: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	115, // 221: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	33,  // 222: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	27,  // 223: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	50,  // 224: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	63,  // 225: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	65,  // 226: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	67,  // 227: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	74,  // 228: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	78,  // 229: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	72,  // 230: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	110, // 231: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	80,  // 232: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	82,  // 233: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	84,  // 234: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	69,  // 235: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	158, // 236: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	22,  // 237: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	53,  // 238: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	55,  // 239: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	117, // 240: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	167, // 241: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	76,  // 242: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	86,  // 243: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	92,  // 244: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	94,  // 245: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	97,  // 246: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	106, // 247: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	129, // 248: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	132, // 249: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	134, // 250: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	136, // 251: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	208, // [208:252] is the sub-list for method output_type
-	164, // [164:208] is the sub-list for method input_type
-	163, // [163:164] is the sub-list for extension type_name
-	162, // [162:163] is the sub-list for extension extendee
-	0,   // [0:162] is the sub-list for field type_name
+	33,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	31,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
+	32,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
+	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
+	179, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	30,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	115, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	40,  // 28: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	15,  // 29: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 30: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	15,  // 31: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	44,  // 32: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	50,  // 33: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 34: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	15,  // 35: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	59,  // 36: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	60,  // 37: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	61,  // 38: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	63,  // 39: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	58,  // 40: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	53,  // 41: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	59,  // 42: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	178, // 43: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	53,  // 44: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	178, // 45: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	62,  // 46: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	10,  // 47: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	60,  // 48: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	11,  // 49: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	73,  // 50: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	179, // 51: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	178, // 52: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	89,  // 53: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	92,  // 54: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	90,  // 55: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	91,  // 56: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	97,  // 57: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	92,  // 58: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	178, // 59: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	106, // 60: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	105, // 61: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	101, // 62: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	102, // 63: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	103, // 64: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	104, // 65: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	104, // 66: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	100, // 67: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	105, // 68: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	15,  // 69: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	15,  // 70: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	178, // 71: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	109, // 72: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	15,  // 73: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	113, // 74: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 75: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 76: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	16,  // 77: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	39,  // 78: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	115, // 79: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	15,  // 80: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	179, // 81: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	120, // 82: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 83: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	121, // 84: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 85: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	178, // 86: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	59,  // 87: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	170, // 88: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	145, // 89: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	144, // 90: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	123, // 91: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	175, // 92: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	142, // 93: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	122, // 94: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	178, // 95: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	158, // 96: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	143, // 97: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	141, // 98: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	125, // 99: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	127, // 100: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	128, // 101: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	146, // 102: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	129, // 103: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	132, // 104: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	15,  // 105: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	141, // 106: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	139, // 107: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	140, // 108: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	176, // 109: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	12,  // 110: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	146, // 111: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	158, // 112: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	129, // 113: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	126, // 114: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	33,  // 115: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	31,  // 116: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	61,  // 117: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	63,  // 118: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	167, // 119: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	165, // 120: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	158, // 121: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	158, // 122: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	151, // 123: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	158, // 124: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	149, // 125: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	148, // 126: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	177, // 127: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	150, // 128: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	62,  // 129: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	62,  // 130: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	158, // 131: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	158, // 132: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	157, // 133: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	154, // 134: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	152, // 135: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	13,  // 136: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	156, // 137: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	156, // 138: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	156, // 139: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	158, // 140: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	166, // 141: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	161, // 142: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	159, // 143: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	158, // 144: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	157, // 145: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	155, // 146: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	159, // 147: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	158, // 148: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	153, // 149: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	70,  // 150: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	162, // 151: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	158, // 152: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	73,  // 153: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	71,  // 154: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	110, // 155: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	164, // 156: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	163, // 157: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	62,  // 158: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	62,  // 159: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	170, // 160: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	178, // 161: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	15,  // 162: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	178, // 163: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	178, // 164: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	180, // 165: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	14,  // 166: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	16,  // 167: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	41,  // 168: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	43,  // 169: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	46,  // 170: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	17,  // 171: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	19,  // 172: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	48,  // 173: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	24,  // 174: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	28,  // 175: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	36,  // 176: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	37,  // 177: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	39,  // 178: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	114, // 179: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	116, // 180: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	34,  // 181: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	26,  // 182: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	51,  // 183: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	64,  // 184: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	66,  // 185: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	68,  // 186: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	75,  // 187: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	79,  // 188: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	72,  // 189: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	111, // 190: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	81,  // 191: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	83,  // 192: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	85,  // 193: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	70,  // 194: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	147, // 195: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	21,  // 196: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	54,  // 197: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	56,  // 198: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	118, // 199: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	168, // 200: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	77,  // 201: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	87,  // 202: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	93,  // 203: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	95,  // 204: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	98,  // 205: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	107, // 206: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	130, // 207: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	133, // 208: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	135, // 209: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	137, // 210: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	20,  // 211: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	42,  // 212: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	45,  // 213: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	47,  // 214: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	20,  // 215: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	20,  // 216: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	49,  // 217: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	25,  // 218: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	29,  // 219: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	20,  // 220: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	38,  // 221: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	20,  // 222: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	20,  // 223: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	117, // 224: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	35,  // 225: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	27,  // 226: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	52,  // 227: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	65,  // 228: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	67,  // 229: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	69,  // 230: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	76,  // 231: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	80,  // 232: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	74,  // 233: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	112, // 234: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	82,  // 235: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	84,  // 236: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	86,  // 237: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	71,  // 238: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	160, // 239: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	22,  // 240: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	55,  // 241: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	57,  // 242: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	119, // 243: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	169, // 244: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	78,  // 245: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	88,  // 246: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	94,  // 247: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	96,  // 248: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	99,  // 249: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	108, // 250: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	131, // 251: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	134, // 252: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	136, // 253: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	138, // 254: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	211, // [211:255] is the sub-list for method output_type
+	167, // [167:211] is the sub-list for method input_type
+	166, // [166:167] is the sub-list for extension type_name
+	165, // [165:166] is the sub-list for extension extendee
+	0,   // [0:165] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -15154,16 +15324,16 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[44].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[98].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[46].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[49].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[100].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   162,
+			NumMessages:   164,
 			NumExtensions: 1,
 			NumServices:   10,
 		},

@@ -263,6 +263,9 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	if err != nil {
 		return nil, err
 	}
+	if paths := r.Msg.GetUsesOf(); len(paths) > 0 {
+		return q.uses(ctx, paths, timeout)
+	}
 	b, err := q.values.Open(ctx, r.Msg.GetPath())
 	if err != nil {
 		return nil, err

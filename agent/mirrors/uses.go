@@ -1,0 +1,111 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+// A rollout needs a canary for each way in which its files are used. So it asks every host which of them its mirrors and templates use,
+// and how they try a change.
+
+// Uses asks a host, which may be this one, how it uses some paths. The result is nil if its release does not say.
+func (s *Set) Uses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error) {
+	if host == s.o.Store.Self() {
+		return s.uses(paths, func(string) bool { return true })
+	}
+	all := &apiv1.FileUses{}
+	for first := 0; first < len(paths); first += wavesPaths {
+		page := paths[first:min(len(paths), first+wavesPaths)]
+		question := &apiv1.WaveQuestion{UsesOf: page, Why: []string{"/"}} // an earlier release would take the rest for a change without paths
+		report, err := s.waves.send(ctx, host, question)
+		uses := report.GetWave().GetUses()
+		if err != nil || uses == nil {
+			return nil, err
+		}
+		for _, use := range uses.GetList() {
+			use.Template = oneLine(use.GetTemplate())
+			use.Paths = slices.DeleteFunc(use.GetPaths(), func(i uint32) bool { return uint64(i) >= uint64(len(page)) })
+			for i := range use.GetPaths() {
+				use.Paths[i] += uint32(first)
+			}
+			all.List = append(all.List, use)
+		}
+	}
+	return all, nil
+}
+
+// uses answers Uses for the paths that the asker may read. It waits for services for a quarter of a second at most.
+func (s *Set) uses(paths []string, mayRead func(path string) bool) (*apiv1.FileUses, error) {
+	stored, err := storedAt(s.o.Store, paths)
+	if err != nil {
+		return nil, err
+	}
+	var of []progress.PathVersion
+	var places []uint32 // of those in paths
+	for i, path := range paths {
+		if now, valid := stored[path]; valid && !record.Reserved(path) && mayRead(path) {
+			of, places = append(of, progress.PathVersion{Path: path, Version: now.version}), append(places, uint32(i))
+		}
+	}
+	s.services.ask(of, false)
+	mirrors := s.services.users(of)
+	for _, one := range s.current().list {
+		now := one.state()
+		for _, p := range of {
+			now.files = append(now.files, one.file(p.Path, p.Version, !stored[p.Path].deleted))
+		}
+		mirrors = append(mirrors, now)
+	}
+	all := &apiv1.FileUses{}
+	for i := range mirrors {
+		all.List = append(all.List, mirrors[i].usesOf(of, places)...)
+	}
+	return all, nil
+}
+
+// users returns the states of all services, with their files for some versions. A service that is slow to answer claims its whole prefix,
+// which would make it the canary of files that it never loads. So its last report must cover a path, too.
+func (s *services) users(of []progress.PathVersion) (all []state) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.list {
+		now, takes := one.state, one.selection()
+		now.files = make([]fileState, len(of))
+		for i, p := range of {
+			if takes(p.Path) {
+				now.files[i] = one.file(p)
+			}
+		}
+		all = append(all, now)
+	}
+	return all
+}
+
+// usesOf returns the uses of a mirror whose files are those of some paths. It has two if its commands cover only some of them.
+func (s *state) usesOf(of []progress.PathVersion, places []uint32) (uses []*apiv1.FileUse) {
+	mode := s.status.GetMode()
+	if mode == string(mirror.ModePush) { // its files do not follow the store
+		return nil
+	}
+	for i, p := range of {
+		if !s.files[i].mirrored {
+			continue
+		}
+		tests := s.tests
+		if !record.AnyCovers(s.commands, p.Path) {
+			tests &^= testsCommand
+		}
+		at := slices.IndexFunc(uses, func(u *apiv1.FileUse) bool { return u.GetTests() == tests })
+		if at < 0 {
+			at = len(uses)
+			uses = append(uses, &apiv1.FileUse{Tests: tests, Template: s.template, Rollouts: s.status.GetRollouts()})
+		}
+		uses[at].Paths = append(uses[at].Paths, places[i])
+	}
+	return uses
+}
