@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
@@ -35,13 +33,17 @@ type Steps struct {
 	Probe func(ctx context.Context, hosts []string) error
 	// Say takes a line for people about each thing that happens.
 	Say func(format string, args ...any)
+	// Warn takes a warning for people. If it is nil, Say does.
+	Warn func(format string, args ...any)
 
-	without []string // hosts that something held up when they were last asked, with the reason
-	named   string   // those that Say has named
+	asked   []Host   // the last answer about the rollout
+	without []string // see Without
+	named   string   // the hosts that Say has named as held up
+	warned  []string
 }
 
-// Without returns the hosts that did not have the change at the end because they were off, paused or failing, with the reason. They
-// take it when they are healthy.
+// Without returns the hosts on which the rollout has not seen its change work, with the reason. They were off, paused or failing, or have
+// a mirror that takes no part in the steps. They get the change as an ordinary write.
 func (d *Steps) Without() []string { return d.without }
 
 var (
@@ -68,6 +70,7 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 		why = s.Finish(ctx, d.Client)
 		if why == nil {
 			d.waitShown(ctx, s)
+			d.without = d.findBystanders(ctx, s, d.asked)
 		}
 	}
 	if errors.Is(why, client.ErrPrecondition) {
@@ -93,11 +96,9 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 
 // waitShown waits a moment for the hosts to notice that their files are those of the store, so that the next look at the prefix shows it.
 func (d *Steps) waitShown(ctx context.Context, s *Status) {
-	without := d.without
-	defer func() { d.without = without }()
 	for end := time.Now().Add(readyWait); time.Now().Before(end); {
 		hosts, _, err := d.hosts(ctx, s.Prefix)
-		behind := func(h Host) bool { return slices.Contains(s.Hosts, h.ID) && h.Why == "" && !h.Done }
+		behind := func(h Host) bool { return h.Why == "" && !h.Done && (!h.Known || slices.Contains(s.Hosts, h.ID)) }
 		if err != nil || !slices.ContainsFunc(hosts, behind) || !pause.For(ctx, askEvery/4) {
 			return
 		}
@@ -131,12 +132,7 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	if err != nil {
 		return failure("%w", err)
 	}
-	var names []string
-	next := Reached{Hosts: slices.Clone(s.Hosts), Begun: s.Begun + 1}
-	for _, h := range more {
-		next.Hosts, names = append(next.Hosts, h.ID), append(names, h.Name)
-	}
-	if len(next.Hosts) == 0 {
+	if len(s.Hosts)+len(more) == 0 {
 		why := "no connected host has a template, or a mirror in mode pull, that uses what changes"
 		for _, h := range hosts {
 			if h.Why != "" {
@@ -145,6 +141,50 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 		}
 		return failure("%s", why)
 	}
+	m, err := d.plan(ctx, s, hosts, more)
+	if err != nil {
+		return err
+	}
+	return d.reach(ctx, s, m)
+}
+
+// plan returns the next move, given the hosts that the next step adds by itself.
+func (d *Steps) plan(ctx context.Context, s *Status, hosts, more []Host) (move, error) {
+	if !s.needsSets(more) {
+		reached := idsOf(more)
+		covered := slices.DeleteFunc(slices.Clone(s.coverage.Covered), func(id string) bool { return slices.Contains(reached, id) })
+		return move{more: more, coverage: coverage{Covered: covered}}, nil
+	}
+	sets, err := d.findSets(ctx, s, hosts)
+	if err != nil {
+		return move{}, err
+	}
+	open := s.openSets(sets)
+	for _, warning := range s.warnings(hosts, open) {
+		d.warnOnce(warning)
+	}
+	return s.withCanaries(hosts, more, open), nil
+}
+
+func (d *Steps) warnOnce(warning string) {
+	switch {
+	case slices.Contains(d.warned, warning):
+		return
+	case d.Warn == nil:
+		d.Say("warning: %s", warning)
+	default:
+		d.Warn("%s", warning)
+	}
+	d.warned = append(d.warned, warning)
+}
+
+// reach gives the change to the hosts of a move.
+func (d *Steps) reach(ctx context.Context, s *Status, m move) error {
+	next := reachedValue{Reached{Hosts: slices.Concat(s.Hosts, idsOf(m.more)), Begun: s.Begun + 1}, m.coverage}
+	title := fmt.Sprintf("step %d of %d (%s)", next.Begun, len(s.Steps), s.Steps[s.Begun])
+	if m.early {
+		next.Begun, title = s.Begun, fmt.Sprintf("before step %d", s.Begun+1)
+	}
 	v, err := d.Client.Put(ctx, ReachedPath(s.Prefix), toJSON(next), client.IfVersion(s.reached))
 	if errors.Is(err, client.ErrPrecondition) {
 		return ErrOther
@@ -152,15 +192,22 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
-	s.Reached, s.reached = next, v
-	d.Say("step %d of %d (%s): %s", s.Begun, len(s.Steps), step, cmp.Or(strings.Join(names, ", "), "no more hosts"))
+	s.Reached, s.coverage, s.reached = next.Reached, next.coverage, v
+	var names []string
+	for _, h := range m.more {
+		names = append(names, h.Name)
+	}
+	d.Say("%s: %s", title, cmp.Or(strings.Join(names, ", "), "no more hosts"))
+	for _, note := range m.notes {
+		d.Say("%s", note)
+	}
 	return nil
 }
 
 // waitReady returns all hosts once they have the values and are well, or after a time.
 func (d *Steps) waitReady(ctx context.Context, s *Status) ([]Host, error) {
 	for end := time.Now().Add(readyWait); ; {
-		hosts, ready, err := d.hosts(ctx, record.RolloutDir(s.Prefix))
+		hosts, ready, err := d.readers(ctx, s)
 		if err != nil || ready || time.Now().After(end) {
 			return hosts, err
 		}
@@ -216,12 +263,12 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 }
 
 // poll returns the hosts that are well with the change, and what has to be waited for; empty: nothing. Hosts that do not answer
-// take the change when they are back, and hold up nobody.
+// take the change when they are back, and hold up nobody unless they are the last canary of a set.
 func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits string, err error) {
 	var hosts []Host
 	err = d.heartbeat(ctx, s)
 	if err == nil {
-		hosts, _, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
+		hosts, _, err = d.readers(ctx, s)
 	}
 	if errors.Is(err, client.ErrUnreachable) || api.CodeOf(err) == api.CodeTimeout { // it may be starting again
 		return nil, err.Error(), nil
@@ -240,27 +287,40 @@ func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits stri
 	if len(names) == 0 {
 		waits = cmp.Or(waits, "none of the hosts answers")
 	}
+	if canary := s.coverage.silentCanary(hosts); canary != "" {
+		waits = cmp.Or(waits, canary+" does not answer, and no other host has tested its files")
+	}
 	return names, waits, err
+}
+
+// readers is hosts for the values of the rollout. It notes the answer.
+func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready bool, err error) {
+	hosts, ready, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
+	if err != nil {
+		return nil, false, err
+	}
+	d.asked, d.without = hosts, nil
+	for _, h := range hosts {
+		if h.Why != "" {
+			d.without = append(d.without, fmt.Sprintf("%s (%s)", h.Name, h.Why))
+		}
+	}
+	return hosts, ready, nil
 }
 
 // hosts returns the hosts that may read a prefix, and whether all that answer have all of it and are well.
 func (d *Steps) hosts(ctx context.Context, prefix string) (hosts []Host, ready bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, hostsWait)
-	defer cancel()
-	r, err := d.Client.KV.Rollout(ctx, connect.NewRequest(&apiv1.RolloutRequest{Path: prefix}))
+	answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: prefix})
 	if err != nil {
-		return nil, false, client.ErrorOf(err)
+		return nil, false, err
 	}
-	ready, d.without = true, nil
-	for _, h := range r.Msg.GetHosts() {
+	ready = true
+	for _, h := range answers {
 		host := Host{ID: h.GetPeerId(), Name: h.GetName(), Why: h.GetError(), Known: h.GetStage() > 0}
 		host.Able = host.Known && host.Why == "" && !h.GetUnmirrored()
 		host.Done = host.Able && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED
 		ready = ready && (!host.Known && host.Why != "" || host.Why == "" && h.GetStored() == h.GetPaths())
 		hosts = append(hosts, host)
-		if host.Why != "" {
-			d.without = append(d.without, fmt.Sprintf("%s (%s)", host.Name, host.Why))
-		}
 	}
 	return hosts, ready, nil
 }

@@ -4,7 +4,7 @@
 //
 //	PREFIX/.syncagent-rollout/plan       what changes, and the versions that this replaces
 //	PREFIX/.syncagent-rollout/files/...  the new values
-//	PREFIX/.syncagent-rollout/reached    the hosts that take them
+//	PREFIX/.syncagent-rollout/reached    the hosts that take them, and the canaries among them
 //	PREFIX/.syncagent-rollout/driver     who takes the steps; written again every half minute
 //
 // One write begins a rollout. One write ends it: it puts the values for real, or only deletes all of this. In between the store
@@ -54,6 +54,12 @@ type Replacement struct {
 type Reached struct {
 	Hosts []string `json:"hosts"` // peer IDs
 	Begun int      `json:"begun"` // steps
+}
+
+// reachedValue is the value at ReachedPath.
+type reachedValue struct {
+	Reached
+	coverage
 }
 
 // Driver says who takes the steps, or how the rollout ended.

@@ -47,6 +47,7 @@ type Status struct {
 	Seen   time.Time // when its driver last wrote
 
 	plan, reached, driver string // versions
+	coverage              coverage
 }
 
 // Ended reports whether nothing is left of the rollout but how it ended.
@@ -92,9 +93,11 @@ func Get(ctx context.Context, c *client.Client, prefix string) (*Status, error) 
 		return nil, err
 	}
 	s.reached = e.Version
-	if err := json.Unmarshal(e.Value, &s.Reached); err != nil {
+	var value reachedValue
+	if err := json.Unmarshal(e.Value, &value); err != nil {
 		return nil, invalid(prefix, ReachedPath(prefix))
 	}
+	s.Reached, s.coverage = value.Reached, value.coverage
 	return s, nil
 }
 

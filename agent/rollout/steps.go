@@ -51,6 +51,11 @@ func ParseSteps(words []string) (steps []string, err error) {
 	return steps, nil
 }
 
+// inOrder is the order in which numbered steps take hosts.
+func inOrder(a, b Host) int {
+	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+}
+
 // choose returns the hosts that a step adds to those that were reached.
 func choose(step string, hosts []Host, reached []string) (more []Host, err error) {
 	var left []Host
@@ -63,7 +68,7 @@ func choose(step string, hosts []Host, reached []string) (more []Host, err error
 			left = append(left, h)
 		}
 	}
-	slices.SortFunc(left, func(a, b Host) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(left, inOrder)
 	n, counts, err := wave.Size(step, able)
 	if err != nil {
 		return nil, err

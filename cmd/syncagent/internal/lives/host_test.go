@@ -44,6 +44,8 @@ type machine struct {
 	setName string // in place of the name in the configuration
 	chains  int    // in place of that limit
 
+	adjust func(*p2p.Options) // changes those of its agent; may be nil
+
 	api *http.Transport // nil: the agent does not run
 	end func()
 
@@ -78,6 +80,9 @@ func (m *machine) newAgent(_ agent.Config, o agent.Options) (*agent.Agent, error
 	o.API, o.Load, o.Poll, o.OnReady = m.socket, m.load, 10*time.Second, func() { close(m.ready) }
 	o.Network = func(o *p2p.Options) {
 		o.DialTCP, o.ListenTCP, o.Connections = m.network.DialTCP(m.place), m.network.ListenTCP, connections
+		if m.adjust != nil {
+			m.adjust(o)
+		}
 	}
 	if *logs {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", c.Name)

@@ -96,14 +96,14 @@ func (o *stepOptions) addFlags(cmd *cobra.Command) {
 
 // takeSteps drives a rollout to its end.
 func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollout.Status, o stepOptions) error {
-	d := rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note}
+	d := rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note, Warn: env.Warn}
 	if o.probe != "" {
 		d.Probe = shellProbe(env, o.probe)
 	}
 	err := d.Take(ctx, s)
 	switch {
 	case err == nil && len(d.Without()) > 0:
-		env.Note("done: all hosts have the change, or take it when they are well again: %s", strings.Join(d.Without(), ", "))
+		env.Note("done: the change is stored, but the rollout has not seen it work on %s", strings.Join(d.Without(), ", "))
 		return nil
 	case err == nil:
 		env.Note("done: all hosts have the change")

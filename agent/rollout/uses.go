@@ -1,0 +1,175 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+)
+
+// filesAtOnce is how many files are asked about together, where hosts do not say how they use them.
+const filesAtOnce = 8
+
+// use is how one mirror or template uses one changed path.
+type use struct {
+	path    string
+	role    progress.Role
+	stepped bool // it takes the steps of rollouts
+}
+
+// user is a host that may read a changed path.
+type user struct {
+	name string
+	said bool   // its uses are complete, and have their roles
+	why  string // it has not answered; empty: it has
+	uses []use
+}
+
+// users has them by their IDs.
+type users map[string]*user
+
+// ask returns the answers of the hosts to a request.
+func (d *Steps) ask(ctx context.Context, request *apiv1.RolloutRequest) ([]*apiv1.HostProgress, error) {
+	ctx, cancel := context.WithTimeout(ctx, hostsWait)
+	defer cancel()
+	r, err := d.Client.KV.Rollout(ctx, connect.NewRequest(request))
+	if err != nil {
+		return nil, client.ErrorOf(err)
+	}
+	return r.Msg.GetHosts(), nil
+}
+
+// askUses asks all hosts how they use the changed paths. The result is empty if the agent is of an earlier release.
+func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
+	var paths []string
+	for _, c := range s.Changes {
+		paths = append(paths, record.Join(s.Prefix, c.Path))
+	}
+	answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: record.RolloutDir(s.Prefix), UsesOf: paths})
+	if err != nil && api.CodeOf(err) != api.CodeBadRequest { // an earlier agent refuses fields that it does not know
+		return nil, err
+	}
+	all := users{}
+	for _, h := range answers {
+		u := &user{name: h.GetName(), said: h.GetUses() != nil, why: h.GetError()}
+		for _, m := range h.GetUses().GetList() {
+			role := progress.Role{Tests: progress.Tests(m.GetTests()), Template: m.GetTemplate()}
+			for _, i := range m.GetPaths() {
+				if uint64(i) < uint64(len(paths)) {
+					u.uses = append(u.uses, use{path: paths[i], role: role, stepped: m.GetRollouts()})
+				}
+			}
+		}
+		all[h.GetPeerId()] = u
+	}
+	return all, nil
+}
+
+// eachSilentUser calls fn for each changed file and each host that has not said how it uses them, unless it is known to have no use for
+// that file. Earlier releases tell only this much, and for one file at a time. Staged says that the rollout has not ended.
+func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged bool, fn func(u *user, path string, h *apiv1.HostProgress)) error {
+	for changes := range slices.Chunk(s.Changes, filesAtOnce) {
+		answers, errs := make([][]*apiv1.HostProgress, len(changes)), make([]error, len(changes))
+		var asking sync.WaitGroup
+		for i, c := range changes {
+			at := record.Join(s.Prefix, c.Path)
+			if staged && !c.Remove {
+				at = FilePath(s.Prefix, c.Path)
+			}
+			asking.Go(func() { answers[i], errs[i] = d.ask(ctx, &apiv1.RolloutRequest{Path: at}) })
+		}
+		asking.Wait()
+		err := cmp.Or(slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, client.ErrNotFound) })...)
+		if err == nil && staged {
+			err = d.heartbeat(ctx, s)
+		}
+		if err != nil {
+			return err
+		}
+		for i, c := range changes {
+			for _, h := range answers[i] {
+				u := cmp.Or(all[h.GetPeerId()], &user{name: h.GetName()})
+				all[h.GetPeerId()] = u
+				if !u.said && !h.GetUnmirrored() {
+					fn(u, record.Join(s.Prefix, c.Path), h)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findSets returns the sets among the hosts that can take part.
+func (d *Steps) findSets(ctx context.Context, s *Status, hosts []Host) ([]set, error) {
+	all, err := d.askUses(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(hosts, func(h Host) bool { return h.Able && (all[h.ID] == nil || !all[h.ID].said) }) {
+		err = d.eachSilentUser(ctx, s, all, true, func(u *user, path string, h *apiv1.HostProgress) {
+			if h.GetStage() > apiv1.Stage_STAGE_UNSPECIFIED {
+				u.uses = append(u.uses, use{path: path, stepped: true})
+			}
+		})
+	}
+	return setsOf(hosts, all), err
+}
+
+// findBystanders returns the hosts on which the rollout has not seen all of its change work, with the reason, after its last write.
+// Hosts is the last answer before that write.
+func (d *Steps) findBystanders(ctx context.Context, s *Status, hosts []Host) (names []string) {
+	all, err := d.askUses(ctx, s)
+	earlier := len(all) == 0
+	for _, u := range all {
+		earlier = earlier || (!u.said && u.why == "")
+	}
+	if err == nil && earlier {
+		err = d.eachSilentUser(ctx, s, all, false, func(u *user, path string, h *apiv1.HostProgress) {
+			u.uses = append(u.uses, use{path: path, stepped: true})
+			if h.GetStage() != apiv1.Stage_STAGE_TRIGGERED {
+				u.why = cmp.Or(u.why, h.GetError(), "it is not done with the change")
+			}
+		})
+	}
+	for _, h := range hosts {
+		u := cmp.Or(all[h.ID], &user{name: h.Name})
+		u.why = cmp.Or(h.Why, u.why)
+		all[h.ID] = u
+	}
+	for id, u := range all {
+		readsAll := slices.ContainsFunc(hosts, func(h Host) bool { return h.ID == id })
+		if why := u.whyUnseen(slices.Contains(s.Hosts, id), readsAll); why != "" {
+			names = append(names, fmt.Sprintf("%s (%s)", u.name, why))
+		}
+	}
+	slices.Sort(names)
+	if err != nil {
+		names = append(names, fmt.Sprintf("any host outside the steps (they could not be asked: %v)", err))
+	}
+	return names
+}
+
+// whyUnseen says why the steps have not shown that the change works on a host; empty: they have, or it has no use for the change.
+func (u *user) whyUnseen(reached, readsAll bool) string {
+	switch {
+	case u.why != "" || len(u.uses) == 0:
+		return u.why
+	case slices.ContainsFunc(u.uses, func(one use) bool { return !one.stepped }):
+		return "a mirror in mode both takes no steps"
+	case !readsAll:
+		return "it may not read the whole prefix"
+	case !reached:
+		return "it was in no step"
+	}
+	return ""
+}

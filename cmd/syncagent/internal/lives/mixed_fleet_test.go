@@ -1,0 +1,190 @@
+package lives
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
+	"syncagent/p2p"
+)
+
+// mixedHost is a host of a mixed fleet.
+type mixedHost struct {
+	name    string
+	keepers []keeper
+	reads   string // empty: /config
+	earlier bool   // its release does not say how it uses files
+}
+
+// keeper is a mirror or template with waves and a rollback. Its command fails unless its file conf is there and is not bad.
+type keeper struct {
+	part     string // below /config
+	template string // stands before the value; empty: it is a mirror
+	more     string // settings
+	idle     bool   // it has neither waves nor commands
+}
+
+// alike returns the hosts ROLE1 to ROLEn.
+func alike(role string, n int, keepers ...keeper) (members []mixedHost) {
+	for i := range n {
+		members = append(members, mixedHost{name: fmt.Sprint(role, i+1), keepers: keepers})
+	}
+	return members
+}
+
+func each(members []mixedHost, change func(*mixedHost)) []mixedHost {
+	for i := range members {
+		change(&members[i])
+	}
+	return members
+}
+
+// mixedFleet has its members, and the host ci, which writes.
+type mixedFleet struct {
+	*fleet
+	members map[string]*host
+	files   []string // the parts below /config that have a file conf
+	writes  int
+}
+
+func withMixedFleet(t *testing.T, members []mixedHost, files string, test func(*mixedFleet)) {
+	testslow.Mark(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		f := &mixedFleet{fleet: foundedFleet(t, 1+len(members)), members: map[string]*host{}, files: strings.Fields(files)}
+		rules := "identity ci " + f.depot.key + "\nci peer\nci / rw\n"
+		for _, m := range members {
+			rules += fmt.Sprintf("group @%s\n@%[1]s peer\n@%[1]s %s rw\n", m.name, cmp.Or(m.reads, "/config"))
+		}
+		f.depot.run("acl", "apply", f.newFile("policy", rules))
+		f.depot.run("import", f.release("", ""), "/config")
+		for _, m := range members {
+			f.members[m.name] = f.admit(m.name)
+			f.setUp(f.members[m.name], m)
+		}
+		f.agree(f.hosts...)
+		time.Sleep(time.Minute)
+		test(f)
+	})
+}
+
+// setUp restarts a host with its keepers.
+func (f *mixedFleet) setUp(h *host, m mixedHost) {
+	var mirrors, templates []string
+	for i, k := range m.keepers {
+		dir := filepath.Join(h.dir, fmt.Sprint("out", i))
+		must(f.t, os.MkdirAll(dir, 0o755))
+		settings := k.more
+		if !k.idle {
+			settings += fmt.Sprintf("waves: [1, all], hold: 2s, rollback: true, "+
+				"on_change: 'cd %s; read word n <conf && [ $word = good ] || { : >../loaded; false; }', ", dir)
+		}
+		if k.template == "" {
+			mirrors = append(mirrors, fmt.Sprintf("{%sprefix: '/config/%s', dir: %s}", settings, k.part, dir))
+			continue
+		}
+		source := f.newFile(fmt.Sprint(m.name, i, ".tmpl"), fmt.Sprintf(`{{/* %s */}}{{ key "/config/%s/conf" }}`, k.template, k.part))
+		templates = append(templates, fmt.Sprintf("{%ssource: %s, destination: %s/conf}", settings, source, dir))
+	}
+	text, err := os.ReadFile(h.config())
+	must(f.t, err)
+	settings := strings.NewReplacer("\nmirrors: []", "", "\ntemplates: []", "").Replace(string(text))
+	settings += fmt.Sprintf("\nmirrors: [%s]\ntemplates: [%s]\n", strings.Join(mirrors, ", "), strings.Join(templates, ", "))
+	h.stop()
+	must(f.t, os.WriteFile(h.config(), []byte(settings), 0o600))
+	if m.earlier {
+		h.adjust = ignoreUses
+	}
+	h.start()
+}
+
+// ignoreUses has a host read questions as 0.7.0 does.
+func ignoreUses(o *p2p.Options) {
+	answer := o.Answer
+	o.Answer = func(asker record.PublicKey, question []byte) []byte {
+		q := &apiv1.WaveQuestion{}
+		if proto.Unmarshal(question, q) == nil {
+			q.UsesOf = nil
+			question, _ = proto.Marshal(q) // it has just been read
+		}
+		return answer(asker, question)
+	}
+}
+
+// earlierAgent is the way to an agent that does not know the field usesOf.
+func earlierAgent(h *host) transport {
+	return func(r *http.Request) (*http.Response, error) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return nil, err
+		}
+		r = r.Clone(r.Context())
+		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"usesOf"`), []byte(`"unused"`))))
+		return h.RoundTrip(r)
+	}
+}
+
+// release returns a directory in which every file is new. It has some parts bad, and lacks one.
+func (f *mixedFleet) release(bad, missing string) string {
+	f.writes++
+	dir := filepath.Join(f.dir, fmt.Sprint("release", f.writes))
+	for _, part := range f.files {
+		word := "good"
+		if slices.Contains(strings.Fields(bad), part) {
+			word = "bad"
+		}
+		must(f.t, os.MkdirAll(filepath.Join(dir, part), 0o755))
+		must(f.t, os.WriteFile(filepath.Join(dir, part, "other"), []byte("stays"), 0o644))
+		if part != missing {
+			must(f.t, os.WriteFile(filepath.Join(dir, part, "conf"), fmt.Appendln(nil, word, f.writes), 0o644))
+		}
+	}
+	return dir
+}
+
+// rollOut returns the arguments of a rollout.
+func rollOut(release, steps string) []string {
+	return []string{"rollout", "start", "/config", "--from", release, "--delete", "--hold", "5s", "--steps", cmp.Or(steps, "1,all")}
+}
+
+// loaded returns the hosts that have loaded a bad file since the last call, once the waves have had their time.
+func (f *mixedFleet) loaded() (names []string) {
+	time.Sleep(40 * time.Second)
+	for _, h := range f.hosts {
+		if os.Remove(filepath.Join(h.dir, "loaded")) == nil {
+			names = append(names, h.name)
+		}
+	}
+	return names
+}
+
+var stepLine = regexp.MustCompile(`(?m)^syncagent: (?:step \d+ of \d+ \(.*\)|before step \d+): (.*)$`)
+
+// stepsOf returns the hosts of each step that a rollout has printed.
+func stepsOf(r result) string {
+	var steps []string
+	for _, match := range stepLine.FindAllStringSubmatch(r.stderr, -1) {
+		steps = append(steps, strings.ReplaceAll(match[1], ",", ""))
+	}
+	return strings.Join(steps, " | ")
+}
+
+func lastLine(r result) string {
+	text := strings.TrimSpace(r.stderr)
+	return text[strings.LastIndexByte(text, '\n')+1:]
+}

@@ -1,0 +1,231 @@
+package lives
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// A canary must prove something, also where hosts differ. So each fleet gets a good rollout, and then the same bad change twice: by a
+// rollout, and by an import that goes through the waves. All files change each time.
+
+var (
+	lbConf, webConf, ownConf = keeper{part: "lb"}, keeper{part: "web"}, keeper{part: "hosts/{self}"}
+
+	asEarlier = func(m *mixedHost) { m.earlier = true }
+)
+
+func twoRoles() []mixedHost { return slices.Concat(alike("lb", 1, lbConf), alike("web", 3, webConf)) }
+
+// loads is how many hosts may load a bad file.
+type loads struct{ rollout, waves int }
+
+var mixedFleets = []struct {
+	name         string
+	members      []mixedHost
+	files        string // the parts below /config
+	bad, missing string // parts of the bad change
+	earlierAgent bool   // on the host of the command
+	steps        string // empty: 1,all
+
+	reaches string // the hosts of each step of a good rollout
+	unseen  string // the hosts that its last line names
+	loads   loads
+	before  loads // with 0.7.0
+}{
+	{
+		name: "all alike", members: alike("web", 3, webConf), files: "web", bad: "web", steps: "1,50%,all",
+		reaches: "web1 | web2 | web3", loads: loads{1, 1}, before: loads{1, 1},
+	},
+	{
+		name: "one step", members: twoRoles(), files: "lb web", bad: "web", steps: "all",
+		reaches: "lb1 web1 web2 web3", loads: loads{3, 1}, before: loads{3, 1},
+	},
+	{
+		name: "two roles", members: twoRoles(), files: "lb web", bad: "web", steps: "1,3,all",
+		reaches: "lb1 web1 | web2 | web3", loads: loads{1, 1}, before: loads{2, 1},
+	},
+	{
+		name: "a removal", members: twoRoles(), files: "lb web", missing: "web",
+		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+	},
+	{
+		name:    "hosts that only keep a copy",
+		members: slices.Concat(alike("archive", 2, keeper{part: "web", idle: true}), alike("web", 2, webConf)), files: "web", bad: "web",
+		reaches: "archive1 web1 | archive2 web2", loads: loads{1, 1}, before: loads{2, 1},
+	},
+	{
+		name: "mirrors beside two templates", files: "web", bad: "web",
+		members: slices.Concat(alike("app", 1, webConf), alike("db", 2, keeper{part: "web", template: "db"}), alike("lb", 2, keeper{part: "web", template: "lb"})),
+		reaches: "app1 db1 lb1 | db2 lb2", loads: loads{3, 3}, before: loads{1, 1},
+	},
+	{
+		name: "some hosts have a probe", files: "web", bad: "web",
+		members: slices.Concat(alike("app", 2, webConf), alike("web", 2, keeper{part: "web", more: "probe: 'true', "})),
+		reaches: "app1 web1 | app2 web2", loads: loads{2, 2}, before: loads{1, 1},
+	},
+	{
+		name: "per-host files", members: alike("web", 3, ownConf), steps: "1,2,all",
+		files: "hosts/web1 hosts/web2 hosts/web3", bad: "hosts/web1 hosts/web2 hosts/web3",
+		reaches: "web1 | web2 | web3", loads: loads{1, 3}, before: loads{1, 3},
+	},
+	{
+		name: "roles with per-host files", members: slices.Concat(alike("lb", 2, lbConf, ownConf), alike("web", 2, webConf, ownConf)),
+		files: "lb web hosts/lb1 hosts/lb2 hosts/web1 hosts/web2", bad: "web",
+		reaches: "lb1 web1 | lb2 web2", loads: loads{1, 1}, before: loads{2, 1},
+	},
+	{
+		name: "mode both", files: "web", bad: "web",
+		members: slices.Concat(alike("archive", 1, keeper{part: "web", idle: true}), alike("web", 3, keeper{part: "web", more: "mode: both, "})),
+		reaches: "archive1 | no more hosts", unseen: "web1 web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+	},
+	{
+		name: "partial read rights", files: "lb web", bad: "web",
+		members: slices.Concat(alike("lb", 1, lbConf), each(alike("web", 2, webConf), func(m *mixedHost) { m.reads = "/config/web" })),
+		reaches: "lb1 | no more hosts", unseen: "web1 web2", loads: loads{1, 1}, before: loads{1, 1},
+	},
+	{
+		name: "an earlier release", members: each(twoRoles(), asEarlier), files: "lb web", missing: "web",
+		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+	},
+	{
+		name: "an earlier release that only keeps a copy", files: "web", bad: "web",
+		members: slices.Concat(each(alike("archive", 1, keeper{part: "web", idle: true}), asEarlier), alike("web", 3, webConf)),
+		reaches: "archive1 | web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+	},
+	{
+		name: "the command's agent is of an earlier release", members: twoRoles(), files: "lb web", bad: "web", earlierAgent: true,
+		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+	},
+}
+
+func TestG13_G14_BadChangeInMixedFleets(t *testing.T) {
+	t.Parallel()
+	for _, row := range mixedFleets {
+		t.Run(row.name, func(t *testing.T) {
+			withMixedFleet(t, row.members, row.files, func(f *mixedFleet) {
+				var way http.RoundTripper = f.depot
+				if row.earlierAgent {
+					way = earlierAgent(f.depot)
+				}
+				good := <-f.depot.begin(way, rollOut(f.release("", ""), row.steps)...)
+				if good.code != cli.ExitOK || stepsOf(good) != row.reaches || strings.Contains(good.stderr, "warning") {
+					f.t.Errorf("want the steps %s: %v", row.reaches, good)
+				}
+				f.wantUnseen(good, row.unseen)
+				f.loaded()
+
+				bad := <-f.depot.begin(way, rollOut(f.release(row.bad, row.missing), row.steps)...)
+				if (bad.code == cli.ExitOK) != (row.unseen != "") {
+					f.t.Errorf("the bad rollout: %v", bad)
+				}
+				byRollout := f.loaded()
+				f.depot.run("import", f.release("", ""), "/config", "--wait", "all", "--for", "triggered", "--timeout", "5m")
+				f.loaded()
+				f.depot.run("import", f.release(row.bad, row.missing), "/config", "--delete")
+				byWaves := f.loaded()
+				if len(byRollout) == 0 || len(byRollout) > row.loads.rollout || len(byWaves) == 0 || len(byWaves) > row.loads.waves {
+					f.t.Errorf("the bad change was loaded on %v in a rollout, and on %v in waves; want %+v, 0.7.0 had %+v", byRollout, byWaves, row.loads, row.before)
+				}
+			})
+		})
+	}
+}
+
+// wantUnseen checks which hosts the last line of a rollout names.
+func (f *mixedFleet) wantUnseen(r result, names string) {
+	f.t.Helper()
+	last := lastLine(r)
+	right := strings.Contains(last, "all hosts have the change") == (names == "")
+	for name := range f.members {
+		right = right && strings.Contains(last, name) == slices.Contains(strings.Fields(names), name)
+	}
+	if !right {
+		f.t.Errorf("the last line must name %s: %v", cmp.Or(names, "no host"), r)
+	}
+}
+
+// awaitWrite returns when the first keeper of a host has the file of the last release.
+func (f *mixedFleet) awaitWrite(name string) {
+	f.t.Helper()
+	f.until(func() string {
+		text, _ := os.ReadFile(filepath.Join(f.members[name].dir, "out0", "conf"))
+		if string(text) != fmt.Sprintln("good", f.writes) {
+			return name + " has " + string(text)
+		}
+		return ""
+	})
+}
+
+func TestG13_CanaryThatDiesOpensNothing(t *testing.T) {
+	withMixedFleet(t, slices.Concat(alike("lb", 1, lbConf), alike("web", 2, webConf)), "lb web", func(f *mixedFleet) {
+		ctx, interrupt := context.WithCancel(f.t.Context())
+		first := make(chan result)
+		args := append(rollOut(f.release("", ""), ""), "--step-timeout", "1m")
+		go func() { first <- f.depot.tryUntil(ctx, args...) }()
+		f.awaitWrite("web1")
+		f.members["web1"].stop()
+		time.Sleep(30 * time.Second)
+		interrupt()
+		if r := <-first; stepsOf(r) != "lb1 web1" || !strings.Contains(r.stderr, "web1 does not answer") {
+			f.t.Error(r)
+		}
+		time.Sleep(5 * time.Second)
+		if r := f.members["lb1"].try("rollout", "continue", "/config"); stepsOf(r) != "" || !strings.Contains(r.stderr, "taken back") {
+			f.t.Errorf("another driver: %v", r)
+		}
+	})
+}
+
+func TestG13_RoleThatWasOffGetsACanary(t *testing.T) {
+	withMixedFleet(t, twoRoles(), "lb web", func(f *mixedFleet) {
+		webs := f.hosts[2:]
+		switchOff := func() {
+			for _, h := range webs {
+				h.stop()
+			}
+		}
+		switchOn := func() {
+			for _, h := range webs {
+				h.start()
+			}
+		}
+		switchOff()
+		done := f.depot.begin(f.depot, append(rollOut(f.release("web", ""), ""), "--hold", "1m")...)
+		f.awaitWrite("lb1")
+		switchOn()
+		if r, loaded := <-done, f.loaded(); stepsOf(r) != "lb1 | web1" || len(loaded) != 1 {
+			f.t.Errorf("back before the second step, %v have loaded it: %v", loaded, r)
+		}
+
+		switchOff()
+		f.wantUnseen(f.depot.run(rollOut(f.release("web", ""), "")...), "web1 web2 web3")
+		switchOn()
+		if loaded := f.loaded(); len(loaded) != 1 {
+			f.t.Errorf("back after the end, %v have loaded it", loaded)
+		}
+	})
+}
+
+func TestG13_NamedStepsStayAsTyped(t *testing.T) {
+	withMixedFleet(t, twoRoles(), "lb web", func(f *mixedFleet) {
+		const warning = "warning: step 2 (all) gives /config/web/conf untested to web1, web2, web3"
+		r := f.depot.run(rollOut(f.release("", ""), "lb1,all")...)
+		if before, _, _ := strings.Cut(r.stderr, "step 1 of"); stepsOf(r) != "lb1 | web1 web2 web3" || !strings.Contains(before, warning) {
+			f.t.Error(r)
+		}
+		r = f.depot.run(rollOut(f.release("", ""), "web2,all")...)
+		if stepsOf(r) != "web2 | lb1 web1 web3" || strings.Contains(r.stderr, "warning") {
+			f.t.Error(r)
+		}
+	})
+}
