@@ -26,7 +26,6 @@ type checker struct {
 	stepper     *step.Stepper
 	journalPath string
 	board       *board
-	refusals    liveRefusals
 
 	fellBack bool // the step that is under way has no private view
 }
@@ -46,7 +45,7 @@ func (c *checker) mayTakeBack() bool { return c.o.rollsBack() || c.fellBack }
 func (c *checker) stepEnded() { c.fellBack = false }
 
 // nextLiveRetry returns when the next refused change may be checked in place again; zero: none waits for that.
-func (c *checker) nextLiveRetry() time.Time { return c.refusals.nextEnd() }
+func (c *checker) nextLiveRetry() time.Time { return c.commands.liveRefusals.nextEnd() }
 
 // checkStaged checks a change before anything of it is visible. If that fails, the step is refused. Errors include errCheckInPlace.
 func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) error {
@@ -65,7 +64,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 		return ctx.Err()
 	}
 	again := c.stepper.NewRefusal("", progress.FailureCheck)
-	again.Why = c.refusals.why(again)
+	again.Why = c.commands.liveRefusals.why(again)
 	if again.Why != "" && c.stepper.Repeats() && !c.once { // to call Once is to ask for another try
 		return c.stepper.Refuse(again, journal.Record{})
 	}
@@ -103,7 +102,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result) error {
 	c.o.Log.Warn("check refused a change", "dir", c.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
 	refusal := c.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.FailureCheck)
 	if c.fellBack {
-		c.refusals.add(refusal)
+		c.commands.liveRefusals.add(refusal)
 	}
 	c.commands.refused(refusal.Why, r.Output)
 	return c.stepper.Refuse(refusal, journal.Record{})

@@ -25,6 +25,8 @@ type commandLog struct {
 	why, printed string
 	refusedAt    time.Time
 
+	liveRefusals liveRefusals
+
 	ranAt  time.Time // when Options.Trial last ran
 	ranFor time.Duration
 }
@@ -45,7 +47,7 @@ func (l *commandLog) output(failing map[string]string) string {
 	if l.why == "" || time.Since(l.refusedAt) > outputKept {
 		return ""
 	}
-	return strings.TrimSpace(fmt.Sprintf("at %s a change was refused: %s\n%s", l.refusedAt.Format(time.TimeOnly), l.why, l.printed))
+	return strings.TrimSpace(fmt.Sprintf("at %s a change was refused: %s\n%s", l.refusedAt.UTC().Format(time.RFC3339), l.why, l.printed))
 }
 
 // ranAround reports whether a command of the mirror was running at this time, or is now.
