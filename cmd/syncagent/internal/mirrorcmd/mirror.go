@@ -149,7 +149,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if err != nil {
 		return err
 	}
-	warnOfClosedFiles(ctx, env, client, &f.settings, m.Status().Prefix)
+	warnOfStoredModes(ctx, env, client, &f, m)
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	if f.dryRun {
@@ -195,7 +195,7 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 	if err != nil {
 		return err
 	}
-	warnOfClosedFiles(ctx, env, client, &f.settings, m.Status().Prefix)
+	warnOfStoredModes(ctx, env, client, &f, m)
 	return startService(env, f.fileFlags, name, from, to, claim{path: m.Status().Dir, directory: f.file == "", grows: f.unshares})
 }
 

@@ -18,6 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/private"
 	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
@@ -170,12 +171,13 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if err := checkRendering(ctx, env, t, store); err != nil {
 		return err
 	}
-	text, mode, err := mirrors.TemplateSource(t, t.Destination, store, "").RenderWithMode(ctx)
+	source := mirrors.TemplateSource(t, t.Destination, store, "")
+	text, mode, err := source.RenderWithMode(ctx)
 	if err != nil {
 		return renderFailure(err, f)
 	}
-	if f.dryRun && !f.preview.Reveal && keepsOthersOut(fs.FileMode(mode)) {
-		env.Warn("the text is private (--reveal shows it)")
+	if f.dryRun && !f.preview.Reveal && private.Is(fs.FileMode(mode)) {
+		env.Warn("the text is private, because %s (--reveal shows it)", source.PrivateCause())
 		return nil
 	}
 	if file == "" {
@@ -220,6 +222,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		warnOfVariables(ctx, env, m.Template(), f.service)
 	}
 	if f.service != "" {
+		noteClosedByService(ctx, env, t, store, m.Template().Path())
 		if !selfpath.In(file) { // else the service keeps it, and follows the name
 			file = m.Template().Path()
 		}
@@ -242,9 +245,13 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		return renderFailure(err, f)
 	}
 	if f.dryRun {
+		explained := noteClosedByTemplate(env, t, m.Template(), fs.FileMode(mode))
+		if !explained && !f.preview.Reveal && private.Is(fs.FileMode(mode)) {
+			env.Note("the text is private, because %s", m.Template().PrivateCause())
+		}
 		chosen := fs.FileMode(t.FileMode)
-		private := keepsOthersOut(fs.FileMode(mode)) || (chosen != 0 && keepsOthersOut(chosen))
-		return previewRendering(env, file, text, private, f.preview.Reveal)
+		hidden := private.Is(fs.FileMode(mode)) || (chosen != 0 && private.Is(chosen))
+		return previewRendering(env, file, text, hidden, f.preview.Reveal)
 	}
 	warnOfServerWaves(env, t.Waves)
 	err = m.Once(ctx)

@@ -10,10 +10,11 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
+	"syncagent/internal/private"
 )
 
 // previewRendering prints how a text differs from a file. If either is private, the lines need reveal.
-func previewRendering(env *cli.Env, file string, text []byte, private, reveal bool) error {
+func previewRendering(env *cli.Env, file string, text []byte, hidden, reveal bool) error {
 	before, err := sideOfFile(file)
 	if err != nil {
 		return cli.ReadFailure("file", file, err)
@@ -22,7 +23,7 @@ func previewRendering(env *cli.Env, file string, text []byte, private, reveal bo
 	if err != nil {
 		return err
 	}
-	after.Secret = private
+	after.Secret = hidden
 	public := !before.Secret && !after.Secret // its lines are shown in any encoding
 	switch d := valuediff.Compare(file, before, after, reveal || public); {
 	case d == nil:
@@ -54,8 +55,6 @@ func sideOfFile(file string) (valuediff.Side, error) {
 		return valuediff.Side{}, err
 	}
 	side, err := valuediff.Read(io.LimitReader(f, valuediff.MaxText+1)) // no rendering is that long, so the rest cannot matter
-	side.Secret = keepsOthersOut(info.Mode())
+	side.Secret = private.Is(info.Mode())
 	return side, err
 }
-
-func keepsOthersOut(mode fs.FileMode) bool { return mode&0o004 == 0 }

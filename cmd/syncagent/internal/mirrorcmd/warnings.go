@@ -2,20 +2,16 @@ package mirrorcmd
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
 	"strings"
 	"syscall"
 
-	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/internal/filter"
 	"syncagent/internal/lockadvice"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
@@ -40,27 +36,6 @@ func warnOfVariables(ctx context.Context, env *cli.Env, source *template.Source,
 		env.Warn("a service does not get the variables of this shell, so it may render another text: the template reads %s", strings.Join(names, ", "))
 		env.Hint("add Environment=VARIABLE=VALUE under [Service] with: systemctl edit %s", shell.Quote(s.Unit()))
 	}
-}
-
-// warnOfClosedFiles says so if the settings let a group read files whose stored mode does not. The stored mode wins.
-func warnOfClosedFiles(ctx context.Context, env *cli.Env, agent *client.Client, settings *config.MirrorConfig, prefix string) {
-	const groupReads = 0o040
-	takes, err := filter.New(settings.Include, settings.Exclude, prefix)
-	if err != nil || settings.Group == "" || settings.FileMode&groupReads == 0 {
-		return
-	}
-	ctx, cancel := env.WithShortTimeout(ctx)
-	defer cancel()
-	_, _ = agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix}, func(e *apiv1.Entry) error { // the mirror reports a failure
-		below := strings.TrimPrefix(strings.TrimPrefix(e.GetPath(), prefix), "/")
-		if e.GetMode() == 0 || e.GetMode()&groupReads != 0 || !takes.Takes(below) {
-			return nil
-		}
-		env.Warn("the group %s cannot read %s: its stored mode %04o takes precedence over --file-mode", settings.Group, e.GetPath(), e.GetMode())
-		env.Hint("put {{ key %q }} into a file TEMPLATE, and run: syncagent render TEMPLATE FILE --service NAME --group %s --file-mode %s",
-			e.GetPath(), shell.Quote(settings.Group), shell.Quote(settings.FileMode.String()))
-		return fs.SkipAll
-	})
 }
 
 // warnOfOwner says so if root would put its own files into the directory of another user, who is likely the one to read them.

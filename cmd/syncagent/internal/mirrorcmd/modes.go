@@ -1,0 +1,131 @@
+package mirrorcmd
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/private"
+	"syncagent/internal/shell"
+	"syncagent/sync/mirror"
+	"syncagent/sync/template"
+)
+
+// This file says where files get other modes than the user is likely to expect.
+
+const groupReads = 0o040
+
+// modeNotice prints a message about the stored mode of a value if it applies, and reports whether it has.
+type modeNotice func(e *apiv1.Entry, stored fs.FileMode) bool
+
+// warnOfStoredModes names the first value of each kind whose stored mode defeats the settings, or closes a file that is open.
+func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, f *mirrorOptions, m *mirrors.Mirror) {
+	var notices []modeNotice
+	if f.settings.Group != "" && f.settings.FileMode&groupReads != 0 {
+		notices = append(notices, closedToGroup(env, &f.settings))
+	}
+	switch chosen := fs.FileMode(f.settings.FileMode); {
+	case f.settings.Mode == string(mirror.ModePush):
+	case chosen != 0 && private.Is(chosen):
+		notices = append(notices, openToAll(env, &f.settings))
+	case f.dryRun || f.service != "": // any other run logs it
+		notices = append(notices, closedToAll(env, m.Mirror.Status()))
+	}
+	if len(notices) == 0 {
+		return
+	}
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	_, _ = agent.Entries(ctx, &apiv1.ListRequest{Prefix: m.Status().Prefix}, func(e *apiv1.Entry) error { // the mirror reports a failure
+		if e.GetMode() != 0 && m.Takes(e.GetPath()) {
+			notices = slices.DeleteFunc(notices, func(notice modeNotice) bool { return notice(e, fs.FileMode(e.GetMode())) })
+		}
+		if len(notices) == 0 {
+			return fs.SkipAll
+		}
+		return nil
+	})
+}
+
+func closedToGroup(env *cli.Env, settings *config.MirrorConfig) modeNotice {
+	return func(e *apiv1.Entry, stored fs.FileMode) bool {
+		if stored&groupReads != 0 {
+			return false
+		}
+		env.Warn("the group %s cannot read %s: its stored mode %04o takes precedence over --file-mode", settings.Group, e.GetPath(), stored)
+		env.Hint("put {{ key %q }} into a file TEMPLATE, and run: syncagent render TEMPLATE FILE --service NAME --group %s --file-mode %s",
+			e.GetPath(), shell.Quote(settings.Group), shell.Quote(settings.FileMode.String()))
+		return true
+	}
+}
+
+func openToAll(env *cli.Env, settings *config.MirrorConfig) modeNotice {
+	return func(e *apiv1.Entry, stored fs.FileMode) bool {
+		if private.Is(stored) {
+			return false
+		}
+		env.Warn("every user can read the file of %s: its stored mode %04o takes precedence over --file-mode", e.GetPath(), stored)
+		env.Hint("if it is a secret, put it again with --mode %s; `syncagent ls -l` shows the modes of the others", shell.Quote(settings.FileMode.String()))
+		return true
+	}
+}
+
+func closedToAll(env *cli.Env, of mirror.Status) modeNotice {
+	return func(e *apiv1.Entry, stored fs.FileMode) bool {
+		if !private.Is(stored) {
+			return false
+		}
+		file := filepath.Join(of.Dir, record.Relative(of.Prefix, e.GetPath()))
+		before, isPublic := publicMode(file)
+		if isPublic {
+			env.Note("%s", private.Change{Path: file, From: before, To: stored, Cause: private.Cause{Value: e.GetPath()}})
+		}
+		return isPublic
+	}
+}
+
+// publicMode returns the mode of a file; false unless it is a regular one that everyone can read.
+func publicMode(file string) (fs.FileMode, bool) {
+	info, err := os.Stat(file)
+	if err != nil {
+		return 0, false
+	}
+	return info.Mode().Perm(), info.Mode().IsRegular() && !private.Is(info.Mode())
+}
+
+// noteClosedByTemplate says so if the last text of a source closes a file that everyone can read, and reports whether it has. Allowed is
+// the mode of that text.
+func noteClosedByTemplate(env *cli.Env, t *config.TemplateConfig, source *template.Source, allowed fs.FileMode) bool {
+	before, isPublic := publicMode(source.Path())
+	if !isPublic || t.FileMode != 0 || !private.Is(allowed) {
+		return false
+	}
+	after := before & 0o700
+	if allowed&groupReads != 0 {
+		after = before & 0o770
+	}
+	env.Note("%s", private.Change{Path: source.Path(), From: before, To: after, Cause: source.PrivateCause(), Rendered: true})
+	return true
+}
+
+// noteClosedByService is noteClosedByTemplate for the file of a service that is about to start.
+func noteClosedByService(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) {
+	if _, isPublic := publicMode(file); !isPublic || t.FileMode != 0 {
+		return
+	}
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	source := mirrors.TemplateSource(t, file, store, "")
+	_, allowed, err := source.RenderWithMode(ctx)
+	if err == nil { // else the service says why, and has the note in its status once it renders
+		noteClosedByTemplate(env, t, source, fs.FileMode(allowed))
+	}
+}
