@@ -36,7 +36,7 @@ func numberOf(kind, name string, lookup func() (string, error)) (int, error) {
 	number, err := lookup()
 	if err != nil {
 		return 0, fmt.Errorf("no %s %q on this host; write the number of a %[1]s that LDAP or SSSD has; "+
-			"that of a DynamicUser= can change, so pass secrets to such a unit with LoadCredential=", kind, name)
+			"that of a DynamicUser= can change, so give such a unit its files with LoadCredential=", kind, name)
 	}
 	return strconv.Atoi(number)
 }

@@ -47,12 +47,12 @@ func (c Change) String() string {
 
 func (c Change) remedy() string {
 	reopen := fmt.Sprintf("`chmod %04o %s`", c.From, shell.Quote(c.Path))
-	const open = "If that holds no secret, run `chmod a+r %s`, and some seconds later %s"
+	const open = "If everyone may read that, run `chmod a+r %s`, and some seconds later %s"
 	switch {
 	case !c.Rendered:
-		return fmt.Sprintf("If that is no secret, put it again with --mode %04o", c.From)
+		return fmt.Sprintf("If everyone may read that, put it again with --mode %04o", c.From)
 	case c.Cause.Value != "":
-		return "If that is no secret, put it again with --mode default, and then run " + reopen
+		return "If everyone may read that, put it again with --mode default, and then run " + reopen
 	case c.Cause.File != "":
 		return fmt.Sprintf(open, shell.Quote(c.Cause.File), reopen)
 	case c.Cause.Template != "":

@@ -73,7 +73,7 @@ func openToAll(env *cli.Env, settings *config.MirrorConfig) modeNotice {
 			return false
 		}
 		env.Warn("every user can read the file of %s: its stored mode %04o takes precedence over --file-mode", e.GetPath(), stored)
-		env.Hint("if it is a secret, put it again with --mode %s; `syncagent ls -l` shows the modes of the others", shell.Quote(settings.FileMode.String()))
+		env.Hint("to make it private, put it again with --mode %s; `syncagent ls -l` shows the modes of the others", shell.Quote(settings.FileMode.String()))
 		return true
 	}
 }

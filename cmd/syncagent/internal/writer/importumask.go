@@ -56,7 +56,7 @@ func (i *Importer) printNewlyPrivate() {
 	}
 	i.env.Note("%s private because of the umask %04o: %s", subject, userfile.Umask(), n.named)
 	if n.named.count > maxNamedPaths {
-		i.env.Hint("to let other users read their files, import them again with --mode default (programs with 0755), and --exclude all secrets")
+		i.env.Hint("to let other users read their files, import them again with --mode default (programs with 0755), and --exclude those that must stay private")
 		return
 	}
 	i.env.Hint("to let other users read their files, run this once they are stored:")
