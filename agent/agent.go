@@ -206,7 +206,7 @@ func (r *running) open() error {
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
 		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report, Ask: r.node.Ask, Paused: r.node.Paused,
 		Connected: r.node.ConnectedPeers, Near: r.node.Near, Poll: a.options.Poll, Hearing: r.node, Relays: r.node, Dial: r.node.Dial,
-		Key: a.key,
+		Key: a.key, LastHeard: r.node.LastHeard,
 	})
 	if err != nil {
 		return err

@@ -50,6 +50,13 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 		}
 		lines = append(lines, "note: "+which+" fails after a forced step: `syncagent status` on that host shows more")
 	}
+	for _, w := range h.GetReport().GetLockWaits() {
+		if w.GetWhy() == "" { // it is not for this caller
+			lines = append(lines, "note: a mirror waits for a restart lock: `syncagent status` on that host shows more")
+		} else {
+			lines = append(lines, "note: "+w.GetPrefix()+": "+w.GetWhy())
+		}
+	}
 	return lines
 }
 

@@ -23,6 +23,9 @@ import (
 // Status implements fleet.Mirrors.
 func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	for _, m := range s.states() {
+		if note := s.waves.locks.note(m.status); note != "" {
+			m.status.Notes = append(slices.Clip(m.status.GetNotes()), note)
+		}
 		list, triggers = append(list, m.status), append(triggers, m.triggers...)
 	}
 	return list, triggers
@@ -99,14 +102,18 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 			return nil, err
 		}
 	}
-	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
+	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true, SkipLock: now.GetLocked() && !request.GetAllHosts()})
+	r.SkippedLock, r.KeepsLock = done.GetSkippedLock(), now.GetLocked() && request.GetAllHosts()
 	r.Removals = max(r.GetRemovals(), done.GetRemovals())
 	r.Changes = max(r.GetChanges(), done.GetChanges())
 	r.Released = done.GetReleased()
-	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetReleased()+r.GetAllHosts() == 0 {
+	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetReleased()+r.GetAllHosts() == 0 && !r.GetSkippedLock() {
 		nothing := &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 		if len(now.GetOnTrial()) > 0 && !request.GetAllHosts() {
 			nothing.Hint = "a change is on trial there: wait for its verdict, or force it on every host with --all-hosts"
+		}
+		if holds(now.GetHolds()).has(apiv1.MirrorHold_KIND_LOCK) {
+			nothing.Hint = "its command waits for a restart lock, which --all-hosts never skips: to skip it on this host, leave that flag out"
 		}
 		err = nothing
 	}
@@ -115,7 +122,7 @@ func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, ma
 		deleted, err = due.confirm(ctx, s.o.Store.Store)
 		r.AllHosts += deleted
 		s.o.Log.Info("somebody confirmed what a mirror held back", "mirror", title, "caller", access.CallerOf(ctx).Name, "removals", r.GetRemovals(),
-			"changes", r.GetChanges(), "released", r.GetReleased(), "for_all", r.GetAllHosts())
+			"changes", r.GetChanges(), "released", r.GetReleased(), "for_all", r.GetAllHosts(), "skipped_lock", r.GetSkippedLock())
 	}
 	return r, err
 }
@@ -231,8 +238,14 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 			r.Removals = int64(one.Mirror.Confirm())
 		}
 		// After the removals: a pass may begin at once, and beside a forced file the check would refuse them.
-		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
+		if !c.GetSkipLock() || !one.waitsOnlyForLock() { // else its gate lets it through after the skip, to its check
+			one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
+		}
 		r.Changes = int64(len(change) + one.UndoEdits())
+		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || one.lock.Wait() != "") {
+			one.lock.Skip()
+			r.SkippedLock = true
+		}
 		if one.template != nil && len(change) == 0 { // values that have stayed too briefly for an alarm
 			r.Released = int64(one.template.Release())
 		}

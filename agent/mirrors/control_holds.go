@@ -49,6 +49,11 @@ func (h holds) grantedBy(r *apiv1.ConfirmMirrorRequest) holds {
 	if !r.GetAllHosts() || (neverAsks && len(h) > 1) {
 		h = h.without(apiv1.MirrorHold_KIND_ON_TRIAL)
 	}
+	if r.GetAllHosts() {
+		h = h.without(apiv1.MirrorHold_KIND_LOCK)
+	} else {
+		h = slices.DeleteFunc(slices.Clone(h), (*apiv1.MirrorHold).GetOnlyLock)
+	}
 	alone := h.only(apiv1.MirrorHold_KIND_EXPIRED, apiv1.MirrorHold_KIND_NO_ROOM)
 	switch {
 	case len(alone) == 0:
@@ -63,7 +68,7 @@ func (h holds) grantedBy(r *apiv1.ConfirmMirrorRequest) holds {
 func (h holds) needYes(allHosts bool) bool {
 	suspect := h.has(apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_ON_TRIAL)
 	endsOtherTrial := allHosts && h.has(apiv1.MirrorHold_KIND_WAITING) // on the hosts that this one waits for
-	return len(h) > 1 && (suspect || endsOtherTrial)
+	return len(h.without(apiv1.MirrorHold_KIND_LOCK)) > 1 && (suspect || endsOtherTrial)
 }
 
 func kindOfWait(stopped bool) apiv1.MirrorHold_Kind {
@@ -99,6 +104,13 @@ func (one *Mirror) holds(context.Context) (*apiv1.MirrorHolds, error) {
 	default:
 		h.add(kindOfWait(now.Stopped), files(plannedPaths(one.Waiting())))
 	}
+	onlyLock, lockWait := one.waitsOnlyForLock(), one.lockWait()
+	for _, waiting := range h.only(apiv1.MirrorHold_KIND_WAITING) {
+		waiting.OnlyLock = onlyLock
+	}
+	if onlyLock || lockWait != "" {
+		h = append(h, &apiv1.MirrorHold{Kind: apiv1.MirrorHold_KIND_LOCK})
+	}
 	h.add(apiv1.MirrorHold_KIND_EDITS, files(now.Edits))
 	h.add(apiv1.MirrorHold_KIND_NO_ROOM, now.WithoutRoom)
 	if one.template != nil {
@@ -111,7 +123,7 @@ func (one *Mirror) holds(context.Context) (*apiv1.MirrorHolds, error) {
 			h.add(apiv1.MirrorHold_KIND_TEMPLATE, []string{one.rendered.Destination})
 		}
 	}
-	return &apiv1.MirrorHolds{Holds: h, OnTrial: plannedPaths(onTrial)}, nil
+	return &apiv1.MirrorHolds{Holds: h, OnTrial: plannedPaths(onTrial), Locked: one.ownLock != nil || lockWait != ""}, nil
 }
 
 // valuesOnTrial is valuesOf for a change that may be in place already.

@@ -61,6 +61,7 @@ func (r *runner) start(ctx context.Context, g *group) {
 func (one *Mirror) runInAgent(ctx context.Context, disk *paths) error {
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() error { return one.runUnlessHung(ctx, disk) })
+	both.Go(func() error { one.runLock(ctx); return nil })
 	if one.gate != nil {
 		both.Go(func() error { one.gate.run(ctx, one); return nil })
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
+	"syncagent/internal/restartlock"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -46,6 +48,11 @@ type Mirror struct {
 	source      *Source   // nil: its values come from something else
 	disk        stall.Probe[fileState]
 	search      stall.Probe[searchResult]
+
+	lock     restartlock.User // nil: its commands wait for no restart lock
+	ownLock  *lockUser        // the same if that is the lock of its settings
+	lockOnly bool             // it has no waves besides those that its lock needs
+	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
 	madeOf recipe                // in the agent
 	target string                // its directory, or its one file
@@ -83,6 +90,8 @@ type Setup struct {
 	// Amend adds to each status what the mirror cannot know about its commands. Other hosts get the error of that status as the reason
 	// why a file is not in place. It may be nil.
 	Amend func(*mirror.Status)
+	// Lock takes restart locks for a mirror without restart_lock, whose changes say which ones they need. It may be nil.
+	Lock restartlock.User
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
 	// Poll is Options.Poll.
@@ -156,6 +165,13 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	if err != nil {
 		return nil, o, err
 	}
+	lock, ownLock, err := lockOf(mc, s)
+	if err != nil {
+		return nil, o, err
+	}
+	if lock != nil {
+		o.MayRun, commands.MayRun = lock.MayRun, lock.MayRun
+	}
 	o.Triggers = trigger.New(commands)
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
@@ -164,6 +180,13 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	}
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
+	one.lock, one.ownLock, one.lockOnly = lock, ownLock, ownLock != nil && len(mc.Waves) == 0
+	if ownLock != nil {
+		ownLock.matters = one.runsCommandFor
+	}
+	if one.lockOnly { // as without waves, a new directory gets the state of the store
+		o.Running = nil
+	}
 	o.WarnOnce, one.once = s.WarnOnce, s.WarnOnce != nil
 	o.Conflicts = one.askConflicts
 	if s.Poll > 0 {
@@ -174,7 +197,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 
 func (one *Mirror) waveSettings() waveSettings {
 	steps, hold := one.Waves()
-	return waveSettings{Steps: steps, Hold: hold, Tests: kindOf(one.mode) | one.commands, ShareOutput: one.shareOutput}
+	return waveSettings{Steps: steps, Hold: hold, Tests: kindOf(one.mode) | one.commands, ShareOutput: one.shareOutput, LockOnly: one.lockOnly}
 }
 
 // Template returns the text of a template; nil for other mirrors.
@@ -214,6 +237,9 @@ func (one *Mirror) Status() mirror.Status {
 		for _, prefix := range one.rollouts() {
 			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+shell.Quote(prefix))
 		}
+	}
+	if why := one.lockWait(); why != "" {
+		s.Notes = append(slices.DeleteFunc(slices.Clone(s.Notes), isLockNote), why)
 	}
 	if one.amend != nil {
 		one.amend(&s)

@@ -193,6 +193,8 @@ func (s *state) explained(kind waitKind) time.Duration {
 func (s *state) describeWait(kind waitKind, w wait) string {
 	since := w.began().UTC().Format(time.RFC3339)
 	switch {
+	case s.status.GetLockWait() != "":
+		return "a change of " + since + " has not been loaded: " + s.status.GetLockWait()
 	case kind == waitTurn:
 		return "a change of " + since + " still waits for its turn: " + cmp.Or(s.status.GetWaits(), "no reason is known")
 	case kind == waitCommands:

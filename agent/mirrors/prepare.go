@@ -117,8 +117,12 @@ func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) 
 }
 
 // prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first. A
-// question about expired values or conflicts is answered at once.
+// question about expired values, conflicts or a restart lock does not wait for that.
 func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if q := r.GetPrepare().GetLock(); q != nil {
+		answer, err := s.waves.locks.serve(ctx, q)
+		return &apiv1.ReportMirrorResponse{Lock: answer}, err
+	}
 	if q := r.GetPrepare().GetConflicts(); q != nil {
 		return s.conflicts.serve(ctx, q, func(string) bool { return true })
 	}

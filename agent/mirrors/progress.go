@@ -22,6 +22,9 @@ type question struct {
 
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
+	if !s.waves.locks.vouchesFor(placed.Path, shown) {
+		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: "it has yet to write the value of its restart lock"}
+	}
 	if s.awaitsName(placed.Path) {
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
 	}

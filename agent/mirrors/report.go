@@ -45,6 +45,11 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 		return one.runUnlessHung(ctx, &paths{})
 	}
 	one.prepare = prepareBy(c)
+	locking, stopLocking := context.WithCancel(ctx)
+	var lock sync.WaitGroup
+	lock.Go(func() { one.runLock(locking) })
+	defer lock.Wait()
+	defer stopLocking()
 	reports, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	var reporting sync.WaitGroup
 	one.endReports = func() { stop(context.Cause(ctx)); reporting.Wait() }
@@ -120,9 +125,11 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	var away time.Time        // when the agent last did not answer
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
 	r := &apiv1.ReportMirrorRequest{Id: id}
+	lock := lockGate{one: one}
 	for ctx.Err() == nil && !one.relieved.Load() {
 		change, aside := one.Waiting(), one.WaitingAside()
 		r = one.report(change, aside, time.Since(away) < reconnectTime)
+		r.State.LacksLock = lock.lacks(change, aside)
 		r.Id, r.Answers, r.Result, answers, result = id, answers, result, nil, nil
 		forEarlierAgent(r, revision, one.LastTry())
 		api.RepairText(r)
@@ -156,15 +163,12 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			one.withoutWaves("the agent takes no reports of this mirror")
 			return err
 		}
-		one.Decide(change, turnOf(answer.Msg.GetTurn()))
-		one.Release(releasedBy(answer.Msg.GetTurn()))
-		lifted, _ := waitingOf(answer.Msg.GetLifted()) // the agent has written these versions
-		one.LiftHolds(lifted)
 		turnAside := answer.Msg.GetTurnAside()
-		if turnAside != nil { // an earlier agent gives them no turn
-			one.DecideAside(aside, turnOf(turnAside))
-			one.ReleaseAside(releasedBy(turnAside))
+		if turnAside == nil { // an earlier agent gives them no turn
+			aside = nil
 		}
+		lifted, _ := waitingOf(answer.Msg.GetLifted()) // the agent has written these versions
+		lock.pass(gatedOf(change, answer.Msg.GetTurn()), gatedOf(aside, turnAside), lifted)
 		if answer.Msg.GetTurn().GetTake() || turnAside.GetTake() {
 			rest = min(rest+afterTurn, maxAfterTurn)
 			pause.For(ctx, rest)
@@ -207,6 +211,7 @@ func (one *Mirror) report(waiting, aside []mirror.Planned, reconnects bool) *api
 	if len(settings.Steps) > 0 { // else only the probe has a hold, and agents refuse it
 		r.HoldMs = settings.Hold.Milliseconds()
 	}
+	r.State.LockOnly = settings.LockOnly
 	r.Include, r.Exclude = one.Patterns()
 	if one.template != nil {
 		r.Uses = one.template.UsedPaths()
@@ -270,8 +275,8 @@ func turnOf(t *apiv1.MirrorTurn) mirror.Turn {
 	return mirror.Turn{Take: t == nil || t.GetTake(), Held: t.GetHeld(), Why: t.GetWhy(), Culprit: t.GetCulprit()}
 }
 
-// releasedBy returns the values that have had their turn.
-func releasedBy(t *apiv1.MirrorTurn) []mirror.Planned {
-	values, _ := waitingOf(t.GetReleased()) // the agent repeats what this mirror has sent
-	return values
+// gatedOf returns a change with all that the agent says about it.
+func gatedOf(change []mirror.Planned, t *apiv1.MirrorTurn) gated {
+	released, _ := waitingOf(t.GetReleased()) // the agent repeats what this mirror has sent
+	return gated{change: change, turn: turnOf(t), released: released, needsLock: t.GetNeedsLock()}
 }

@@ -54,6 +54,7 @@ type serviceInfo struct {
 
 	Waves  waveSettings `json:"waves,omitzero"`
 	Memory string       `json:"memory,omitempty"` // the name of its gate in the memory of the waves; empty: its directory
+	Lock   string       `json:"lock,omitempty"`   // the prefix of its restart lock
 
 	End serviceEnd `json:"end,omitzero"` // zero: it runs
 }
@@ -121,6 +122,7 @@ func (s *services) save() {
 		s.log.Error("cannot record the services of this host: after a restart it may miss that one has stopped", "error", err)
 	}
 	s.kept, s.unsaved = now, err != nil
+	s.waves.locks.look.Notify()
 }
 
 // ended notes that a process has ended. Its service may come back.
@@ -134,7 +136,7 @@ func (s *services) ended(id string) {
 		one.End = one.endAt(time.Now())
 	}
 	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
-		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{},
+		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{}, RestartLock: one.Lock,
 		LastError: "its service does not run: the files stay as they are",
 	}}
 	for _, other := range s.list {

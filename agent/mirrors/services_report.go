@@ -26,6 +26,9 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if err := config.CheckWaves(r.GetWaves(), hold, 0); err != nil {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
 	}
+	if lock := m.GetRestartLock(); lock != "" && (record.CheckPath(lock) != nil || record.Reserved(lock)) {
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: "restart_lock: want a prefix"}
+	}
 	m.Prefix = prefix
 	if !serviceName.MatchString(m.GetName()) { // earlier releases ignored it
 		m.Name = ""
@@ -118,6 +121,7 @@ func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state)
 	}
 	one.Prefix, one.Mode, one.Rollouts, one.Waves = m.GetPrefix(), m.GetMode(), m.GetRollouts(), settings
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
+	one.Lock = m.GetRestartLock()
 	one.state, one.seen = now, time.Now()
 	one.End = serviceEnd{}
 	one.removed = m.GetCause() == cause.Ended // nobody expects it back
@@ -155,6 +159,7 @@ func waveSettingsOf(r *apiv1.ReportMirrorRequest) waveSettings {
 		return waveSettings{}
 	}
 	s := waveSettings{Steps: r.GetWaves(), Hold: time.Duration(r.GetHoldMs()) * time.Millisecond, Tests: r.GetTests(), ShareOutput: r.GetShareOutput()}
+	s.LockOnly = r.GetState().GetLockOnly()
 	if s.Tests == 0 { // an earlier release names only its triggers
 		s.Tests = kindOf(r.GetMirror().GetMode())
 		if len(r.GetTriggers()) > 0 {
@@ -179,5 +184,5 @@ func (s *services) decide(one *service, waiting []mirror.Planned, by decider) (t
 	if len(waiting) == 0 {
 		return nil, nil
 	}
-	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why, Culprit: d.Culprit, Released: waitingValues(d.released)}, looked
+	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why, Culprit: d.Culprit, Released: waitingValues(d.released), NeedsLock: d.needsLock}, looked
 }

@@ -55,6 +55,8 @@ type Options struct {
 
 	Dial func(member record.PublicKey) (release func()) // for conflicts, see p2p.Node.Dial; may be nil
 
+	LastHeard func() map[record.PublicKey]time.Time // for the messages of restart locks, see p2p.Node.LastHeard; may be nil
+
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }
 
@@ -93,6 +95,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
+	s.waves.locks.open(filepath.Join(c.DataDir, "locks.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
 	s.pauses = openPauses(filepath.Join(c.DataDir, "pauses.json"), o.Log)
@@ -199,6 +202,7 @@ func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
+	all.Go(func() error { s.waves.locks.run(ctx, s.lockedMirrors); return nil })
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
@@ -232,6 +236,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 			s.next = nil
 		}
 		s.mu.Unlock()
+		s.waves.locks.look.Notify()
 		r.start(ctx, g)
 	}
 	return all.Wait()

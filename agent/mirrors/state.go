@@ -35,7 +35,8 @@ type state struct {
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
 
-	changes // see Mirror.changes
+	changes        // see Mirror.changes
+	lacksLock bool // see lockGate.lacks; only in the states for a gate
 
 	// The agent adds these.
 	key   string      // tells it from others whose directories have the same name; empty: its directory does
@@ -97,6 +98,13 @@ func (one *Mirror) state() state {
 	}
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""
+	s.status.LockWait = one.lockWait()
+	if s.status.GetWaits() == waitsForLock {
+		s.status.Waits = cmp.Or(s.status.GetLockWait(), waitsForLock)
+	}
+	if one.ownLock != nil {
+		s.status.RestartLock = one.ownLock.prefix
+	}
 	s.last, s.unsettled = one.Verdicts()
 	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
 	if s.last.Result == progress.ResultUnknown { // it has not read its journal yet
@@ -122,6 +130,9 @@ func (s *state) addGate(g *waveGate) {
 	s.gate = g.snapshot()
 	if g != nil && s.gone.IsZero() {
 		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
+		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
+			s.gate.rounds = max(s.gate.rounds, len(g.locks.othersOf(lock))+1)
+		}
 		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}
 }

@@ -30,7 +30,17 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 	if revision >= reportRevision {
 		return
 	}
-	r.Mirror.ProbeFails = false
+	r.Mirror.RestartLock, r.Mirror.LockWait = "", ""
+	r.State.LacksLock, r.State.LockOnly = false, false
+	if h := r.GetResult().GetHolds(); h != nil {
+		h.Locked, h.Holds = false, holds(h.GetHolds()).without(apiv1.MirrorHold_KIND_LOCK)
+		for _, one := range h.GetHolds() {
+			one.OnlyLock = false
+		}
+	}
+	if revision < 6 {
+		r.Mirror.ProbeFails = false
+	}
 	if revision < 5 {
 		for _, a := range r.GetAnswers() {
 			a.Unmanaged = false

@@ -39,11 +39,13 @@ type waves struct {
 	*waveNetwork
 	memory *waveMemory
 	claims *claims
+	locks  *locks // of the host, which a gate asks who goes first
 }
 
 func newWaves(o Options, file string) *waves {
 	memory := openWaveMemory(file, o.Log)
-	return &waves{waveNetwork: &waveNetwork{Options: o}, memory: memory, claims: restoreClaims(memory)}
+	network := &waveNetwork{Options: o}
+	return &waves{waveNetwork: network, memory: memory, claims: restoreClaims(memory), locks: newLocks(network)}
 }
 
 // waveSettings are the settings of a mirror that concern its waves.
@@ -52,6 +54,7 @@ type waveSettings struct {
 	Hold        time.Duration `json:"hold"`
 	Tests       uint32        `json:"tests"` // see apiv1.WaveQuestion
 	ShareOutput bool          `json:"share_output,omitempty"`
+	LockOnly    bool          `json:"lock_only,omitempty"` // the mirror has no waves of its own, so only the hosts of its restart lock are asked
 }
 
 // waveGate holds the changes of one mirror until enough other hosts have run them. It is the same for a mirror in the agent and for a
@@ -61,6 +64,7 @@ type waveGate struct {
 	waveSettings
 	memory *waveMemory
 	claims *claims
+	locks  *locks
 	dir    string       // of the mirror: its name in the memory
 	aside  *waveGate    // see newGate; nil: this is such a gate
 	wake   pause.Signal // of run, for both gates
@@ -84,6 +88,7 @@ type waveGate struct {
 	parts  partTurns
 	last   decision      // about that change
 	news   news          // about that change, or about the last one if none waits
+	lock   lockState     // of the mirror
 	called bool          // by its guide, since the last look began
 	looked chan struct{} // closed when the look that runs has ended; nil: none runs
 	mirror state         // the last one; for a second gate without a verdict
@@ -96,6 +101,7 @@ type decision struct {
 	blocker   wave.Blocker
 	heldBy    wave.Blocker // with Held: see heldValue.By
 	unused    bool         // its turn has come, but another mirror of this host holds a part of the write
+	needsLock bool         // its turn has come, but the mirror lacks its restart lock
 	at, until time.Time    // when it was made, and when to look again
 
 	passed   []mirror.Planned // a part of the change that another host has passed
@@ -123,7 +129,7 @@ func (w *waves) newGate(dir string, s waveSettings) *waveGate {
 	}
 	wake := pause.NewSignal()
 	named := func(dir string) *waveGate {
-		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, waveSettings: s, dir: dir, wake: wake}
+		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, locks: w.locks, waveSettings: s, dir: dir, wake: wake}
 	}
 	g := named(dir)
 	g.aside = named(dir + asideSuffix)
@@ -138,19 +144,18 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	if one.template != nil {
 		fails = one.template.Fails()
 	}
+	lock := lockGate{one: one}
 	for ctx.Err() == nil {
-		change, aside := one.Waiting(), one.WaitingAside()
+		change, aside, lockChanged := one.Waiting(), one.WaitingAside(), one.ownLock.changes()
 		now := one.state()
+		now.lacksLock = lock.lacks(change, aside)
 		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered()}
 		g.note(&now)
 		d, looked := g.decide(now.waiting)
-		one.Decide(change, d.Turn)
-		one.Release(d.released)
 		dAside, lookedAside := g.decideAside(aside)
-		one.LiftHolds(g.lifted())
-		one.DecideAside(aside, dAside.Turn)
-		one.ReleaseAside(dAside.released)
+		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
 		select {
+		case <-lockChanged:
 		case <-one.Waits():
 		case <-fails:
 		case <-g.wake:
@@ -194,6 +199,7 @@ func (one *Mirror) unrendered() []mirror.Planned {
 func (g *waveGate) note(s *state) {
 	g.setMirror(*s)
 	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands})
+	g.setLock(s.lockState())
 	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
 	g.noteClaims(s, refuses)
 	if refuses && !s.failsInPlace() {
@@ -273,7 +279,8 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	if soon := g.last.at.Add(callGap); g.called && !g.last.Take && soon.Before(g.last.until) {
 		g.last.until = soon
 	}
-	if g.looked == nil && !now.Before(g.last.until) {
+	hasGotLock := g.last.needsLock && !g.lock.lacks
+	if g.looked == nil && (hasGotLock || !now.Before(g.last.until)) {
 		g.called = false
 		g.startLook(change, awaited)
 	}
@@ -379,7 +386,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
 		g.relayed() // from now on, the network keeps track of them
 	}
-	now := time.Now()
+	now, lock := time.Now(), g.lockState()
 	g.updateRoster(change, awaited)
 	hosts, connected := g.roster.hosts, g.roster.connected
 	if g.aside == nil {
@@ -413,6 +420,9 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.addPasses(replies, hosts, awaited)
 		for id, r := range replies {
 			answers[id] = r.Answer
+			if g.LockOnly {
+				answers[id] = withoutCheckRefusal(r.Answer)
+			}
 			if !g.divisible || len(r.passed) <= len(passed) {
 				continue
 			}
@@ -426,6 +436,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
+	v = g.verdictWithLock(v, lock)
 	g.setNews(change, g.newsOf(v, awaited))
 	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	if !v.Take {
@@ -437,7 +448,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
 		d.passed, d.heldBy = passed, v.Obstacle
 	}
-	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
+	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
 	if d.Take || d.Held {
 		g.noteHolds(awaited, d)
 		g.waitsSince = time.Time{}

@@ -94,7 +94,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return &apiv1.WaveAnswer{Uses: uses}, err
 	}
 	if len(q.GetWhy()) > 0 {
-		return explain(s.states(), q.GetWhy(), mayRead), nil
+		return s.explain(q.GetWhy(), mayRead), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
 		runs := answerFill(s.alike(q.GetWaves(), nil), q, mayRead)
@@ -123,6 +123,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	}
 	if err != nil {
 		return nil, err
+	}
+	if a.Kind == wave.Tries && anyWaitsForLock(mirrors) { // a host that tries for too long counts as lost
+		a.Kind, a.Queued = wave.Waits, true
 	}
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a.Answer)

@@ -185,9 +185,12 @@ func messageOf(a wave.Answer) *apiv1.WaveAnswer {
 }
 
 // oneLine returns the start of a text as one line of printable characters.
-func oneLine(text string) string {
+func oneLine(text string) string { return lineOf(text, maxWaveText) }
+
+// lineOf is oneLine with another limit in bytes.
+func lineOf(text string, limit int) string {
 	text = strings.Join(strings.Fields(text), " ")
-	return printable.Only(strings.ToValidUTF8(text[:min(len(text), maxWaveText)], ""))
+	return printable.Only(strings.ToValidUTF8(text[:min(len(text), limit)], ""))
 }
 
 func waitingValues(change []mirror.Planned) (list []*apiv1.WaitingValue) {

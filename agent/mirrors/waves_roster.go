@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -33,7 +34,14 @@ func (g *waveGate) updateRoster(change string, awaited []mirror.Planned) {
 		*r = roster{hosts: map[wave.ID]p2p.PeerStatus{}, rights: rights, change: change}
 	}
 	r.connected = nil
+	var ofLock []record.PublicKey
+	if g.LockOnly {
+		ofLock = g.locks.othersOf(g.lockState().prefix)
+	}
 	for _, p := range peers() {
+		if g.LockOnly && !slices.Contains(ofLock, p.Peer) {
+			continue
+		}
 		id := g.place(p.Peer)
 		r.hosts[id] = p
 		if p.Member && p.Connected {

@@ -30,6 +30,9 @@ type stop struct {
 // announce tells the members that the mirror has stopped what it tried last, or that it works after all. It says each once, and does
 // not block.
 func (g *waveGate) announce(stopped bool) {
+	if g.LockOnly { // no new directory asks what such mirrors run
+		return
+	}
 	var tried savedChange
 	g.memory.update(g.dir, func(m *gateMemory) bool {
 		switch {

@@ -19,7 +19,7 @@ func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progre
 		q.Why = append(q.Why, p.Path)
 	}
 	if host == s.o.Store.Self() {
-		a := explain(s.states(), q.GetWhy(), func(string) bool { return true })
+		a := s.explain(q.GetWhy(), func(string) bool { return true })
 		return a.GetFault(), a.GetActivity()
 	}
 	report, _ := s.waves.send(ctx, host, q) // its progress has the error
@@ -27,7 +27,7 @@ func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progre
 	if activity != nil {
 		activity.Output = oneLine(activity.GetOutput())
 	}
-	return oneLine(report.GetWave().GetFault()), activity
+	return lineOf(report.GetWave().GetFault(), maxLockText), activity
 }
 
 // explain answers WhyWaiting. The reason and the output are those of the first mirror that has one.

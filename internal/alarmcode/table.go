@@ -396,6 +396,11 @@ var (
 		Hint: "syncagent doctor there names the hosts that do not answer; if the values are really gone: syncagent mirror confirm " +
 			"NAME; if the hosts are gone for good: syncagent acl retire NAME",
 	})
+	LockDenied = define(Kind{
+		Code: "lock-denied", Urgency: oldFiles,
+		Means: "the policy does not let this host take part in a restart lock, so its commands wait",
+		Hint:  "add the two rules that the message names to the output of syncagent acl show, then syncagent acl apply FILE",
+	})
 	MirrorOverdue = define(Kind{
 		Code: "mirror-overdue", Urgency: oldFiles,
 		Means: "a change is taking too long",

@@ -47,7 +47,9 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 		return lacking
 	})
 	for _, h := range hosts {
-		h.activity = nil
+		if !h.activity.GetFailingHolder() { // a rollout has to know that
+			h.activity = nil
+		}
 	}
 }
 

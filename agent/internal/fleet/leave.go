@@ -57,10 +57,15 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	defer cancel()
 	end := time.Now().Add(timeout)
 	o.Departure.begin()
-	out, err := o.leave(ctx, timeout, r.Msg.GetDrop())
+	var out *apiv1.LeaveResponse
+	stay, err := o.leaveLocks(ctx) // first, so that the handover has its deletes
+	if err == nil {
+		out, err = o.leave(ctx, timeout, r.Msg.GetDrop())
+	}
 	switch {
 	case err != nil && !errors.Is(err, errOlderMembers): // with that error, the host can go
 		o.Departure.fail()
+		stay()
 	case o.SayLeft != nil:
 		o.SayLeft(ctx)
 	}
@@ -69,6 +74,19 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	}
 	o.compactUntil(ctx, end)
 	return connect.NewResponse(out), nil
+}
+
+// LockLeaver is Mirrors that take part in restart locks.
+type LockLeaver interface {
+	// LeaveLocks takes this host out of them until stay is called, which it returns even with an error.
+	LeaveLocks(ctx context.Context) (stay func(), err error)
+}
+
+func (o Responder) leaveLocks(ctx context.Context) (stay func(), err error) {
+	if locks, ok := o.Mirrors.(LockLeaver); ok {
+		return locks.LeaveLocks(ctx)
+	}
+	return func() {}, nil
 }
 
 const hintTryAgain = "keep this agent running and try again, with a longer --timeout; `syncagent hosts` shows which hosts are reached"

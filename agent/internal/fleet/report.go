@@ -66,6 +66,12 @@ func (o Responder) report() *apiv1.HostReport {
 			r.FailingProbes = append(r.FailingProbes, m.GetPrefix())
 		}
 	}
+	r.RestartLocks = true
+	for _, m := range mirrors {
+		if m.GetLockWait() != "" && len(r.LockWaits) < maxHostAlarms {
+			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait()})
+		}
+	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
 	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
@@ -153,6 +159,14 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 			prefix = ""
 		}
 		out.FailingProbes = append(out.FailingProbes, shortText(prefix))
+	}
+	out.RestartLocks = r.GetRestartLocks()
+	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
+		seen := &apiv1.LockWait{}
+		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {
+			seen.Prefix, seen.Why = shortText(prefix), shortText(w.GetWhy())
+		}
+		out.LockWaits = append(out.LockWaits, seen)
 	}
 	return out
 }

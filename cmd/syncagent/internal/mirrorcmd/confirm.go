@@ -25,6 +25,7 @@ func Confirm(env *cli.Env) *cobra.Command {
 		Short: "Approve held removals, or force a stopped change",
 		Long: `Apply what a mirror on this host is holding back: the removal of many files, or a change that was
 refused, stopped or waits for its wave. A forced change skips the check, and is not rolled back.
+On this host, the next run skips its restart lock. A change that waits only for that keeps check and rollback.
 
 NAME is the mirror's name in the configuration or for --service, or its directory.`,
 		Example: `  # The mass delete was intended: remove the files on all hosts
@@ -106,7 +107,13 @@ func (o confirmOptions) summary(name string, r *apiv1.ConfirmMirrorResponse) str
 	if r.GetReleased() > 0 {
 		here = append(here, fmt.Sprintf("dropping %d expired values", r.GetReleased()))
 	}
+	if r.GetSkippedLock() {
+		here = append(here, "skipping the restart lock for one run on this host")
+	}
 	forAll := fmt.Sprintf("confirmed for all hosts: %d paths", r.GetAllHosts())
+	if r.GetKeepsLock() {
+		forAll += "; commands still wait for the restart lock"
+	}
 	switch what := strings.Join(here, " and "); {
 	case what != "" && o.allHosts:
 		return what + " here; " + forAll
@@ -129,6 +136,7 @@ var grants = map[apiv1.MirrorHold_Kind]string{
 	apiv1.MirrorHold_KIND_NO_ROOM:  "let files go on without a large file that has no room",
 	apiv1.MirrorHold_KIND_EXPIRED:  "drop expired values",
 	apiv1.MirrorHold_KIND_TEMPLATE: "render a template that is empty or lacks values",
+	apiv1.MirrorHold_KIND_LOCK:     "run the command without the restart lock, even if another host is down",
 }
 
 // listHolds returns a line for each hold, with a line break before it.

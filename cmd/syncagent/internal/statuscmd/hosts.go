@@ -134,6 +134,9 @@ func hostJSON(h host) any {
 	if len(r.GetFailingProbes()) > 0 {
 		fields["failing_probes"] = r.GetFailingProbes()
 	}
+	if len(r.GetLockWaits()) > 0 {
+		fields["lock_waits"] = cli.MessagesJSON(r.GetLockWaits())
+	}
 	if h.services != "" {
 		fields["services"] = h.services
 	}

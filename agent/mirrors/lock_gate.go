@@ -1,0 +1,217 @@
+package mirrors
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/internal/restartlock"
+	"syncagent/internal/shell"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// A change waits for the restart lock at the gate of its waves, so it keeps its old files, and other hosts see it queued:
+//
+//  1. The waves let it through. The gate keeps it, and says that only the lock is missing.
+//  2. The mirror takes the lock, and says so in its state.
+//  3. The gate asks the waves again, since the host before may have refused the change. If it has to wait now, the lock goes back.
+
+// firstAfter is how long a repair is looked at before a failing holder takes it. Further writes may belong to it.
+const firstAfter = time.Second
+
+// lockGate is the side of the mirror. One goroutine uses it.
+type lockGate struct {
+	one *Mirror
+	due bool // by the last decisions
+}
+
+// lacks reports whether the changes that wait at the two gates lack a lock.
+func (l *lockGate) lacks(change, aside []mirror.Planned) bool {
+	if l.one.lock == nil {
+		return false
+	}
+	paths := plannedPaths(slices.Concat(change, aside))
+	l.due = l.due && len(paths) > 0
+	return !l.one.lock.AtGate(paths, l.due)
+}
+
+// gated is what waits at one gate of a mirror, with the decision about it.
+type gated struct {
+	change    []mirror.Planned
+	turn      mirror.Turn
+	released  []mirror.Planned
+	needsLock bool // see decision
+}
+
+func (g gated) isDue() bool { return len(g.change) > 0 && (g.turn.Take || g.needsLock) }
+
+// pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked, or whose
+// agent knows no locks.
+func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
+	l.due = main.isDue() || aside.isDue() || len(main.released)+len(aside.released) > 0
+	if l.lacks(main.change, aside.change) {
+		for _, g := range []*gated{&main, &aside} {
+			if g.isDue() {
+				g.turn = mirror.Turn{Why: waitsForLock}
+			}
+			g.released = nil
+		}
+	}
+	l.one.onlyLock.Store(main.isDue() || (l.one.lockOnly && !main.turn.Held))
+	l.one.Decide(main.change, main.turn)
+	l.one.Release(main.released)
+	l.one.LiftHolds(lifted)
+	l.one.DecideAside(aside.change, aside.turn)
+	l.one.ReleaseAside(aside.released)
+}
+
+// waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
+const waitsForLock = "it waits for a restart lock"
+
+// lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
+func lockOf(mc *config.MirrorConfig, s Setup) (lock restartlock.User, own *lockUser, err error) {
+	if mc.RestartLock == "" {
+		return s.Lock, nil, nil
+	}
+	prefix, err := record.CleanPrefix(mc.RestartLock)
+	own = newLockUser(prefix)
+	return own, own, err
+}
+
+// runsCommandFor reports whether a change of some paths runs a command. The paths of a template are not those of its file.
+func (one *Mirror) runsCommandFor(paths []string) bool {
+	commanded := one.Commanded()
+	return one.template != nil || slices.ContainsFunc(paths, func(path string) bool { return record.AnyCovers(commanded, path) })
+}
+
+// waitsOnlyForLock reports whether a change waits, and lacks nothing but a lock.
+func (one *Mirror) waitsOnlyForLock() bool {
+	return one.onlyLock.Load() && len(one.Waiting()) > 0 && (one.lockOnly || one.lockWait() != "")
+}
+
+// lockWait says why the mirror waits for a lock, and how to skip it; empty: it does not wait.
+func (one *Mirror) lockWait() string {
+	if one.lock == nil {
+		return ""
+	}
+	why := one.lock.Wait()
+	if why == "" {
+		return ""
+	}
+	return why + "; to skip the lock once, on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
+}
+
+// isLockNote reports whether a note of a mirror says no more than lockWait.
+func isLockNote(note string) bool { return note == mirror.WaitsForTurn+waitsForLock }
+
+// lockState is what a gate knows of the lock of its mirror.
+type lockState struct {
+	prefix string
+	any    bool // the mirror is the follower of the services file, whose changes may need any lock
+	lacks  bool
+}
+
+func (s *state) lockState() lockState {
+	return lockState{prefix: s.status.GetRestartLock(), any: s.status.GetName() == api.FollowerName, lacks: s.lacksLock}
+}
+
+// setLock is for the first gate of a mirror.
+func (g *waveGate) setLock(to lockState) {
+	for _, one := range []*waveGate{g, g.aside} {
+		one.mu.Lock()
+		one.lock = to
+		one.mu.Unlock()
+	}
+}
+
+func (g *waveGate) lockState() lockState {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.lock
+}
+
+// verdictWithLock returns the verdict of the waves as it applies to a mirror with a lock.
+//
+// A host that holds the lock and fails goes first: a canary that comes before it would wait for the lock, and the repair for that
+// canary. And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
+func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict {
+	if v.Take || time.Since(g.arrived) < firstAfter {
+		return v
+	}
+	repairs := !v.Held && g.locks.holdsAndFails(lock)
+	if repairs || (g.LockOnly && !v.Obstacle.Refused) {
+		return wave.Verdict{Take: true, Step: max(v.Step, 1), Hosts: v.Hosts}
+	}
+	g.locks.watch(lock.prefix)
+	return v
+}
+
+// withLock returns a decision that keeps the change, if the mirror lacked its lock when the look began.
+func (d decision) withLock(lock lockState) decision {
+	if d.Take && lock.lacks {
+		d.Turn, d.needsLock, d.until = mirror.Turn{Why: waitsForLock}, true, time.Now().Add(wavesIdle)
+	}
+	return d
+}
+
+// withoutCheckRefusal returns the answer of another host for a mirror that has a lock and no waves. A check that fails there has done
+// no harm, and this host runs its own. It may have failed only because this host is down and needs the change.
+func withoutCheckRefusal(a wave.Answer) wave.Answer {
+	if a.Kind == wave.Refused && a.Grounds == progress.FailureCheck {
+		return wave.Answer{Kind: wave.NotParticipating, Queued: true}
+	}
+	return a
+}
+
+// maxLockText is the limit of Mirror.lockWait between hosts, in bytes. It has room for the commands that the text names.
+const maxLockText = 1000
+
+// explain is the function of that name, with what restart locks have to do with the paths. They also hold up the files of a rollout.
+func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
+	mirrors := s.states()
+	answer := explain(mirrors, paths, mayRead)
+	for i := range mirrors {
+		m := &mirrors[i]
+		if m.status.GetRestartLock()+m.status.GetLockWait() == "" {
+			continue
+		}
+		path, concerned := s.firstBelow(m.status.GetPrefix(), paths, mayRead)
+		if concerned && s.waves.locks.holdsAndFails(m.lockState()) {
+			answer.Activity.FailingHolder = true
+		}
+		if why := m.status.GetLockWait(); concerned && why != "" {
+			answer.Fault, answer.Activity.Doing = lineOf(why, maxLockText), apiv1.MirrorActivity_DOING_UNSPECIFIED
+			if answer.GetActivity().GetOutput() == "" { // the reason names no value
+				answer.Activity.Scope = path
+			}
+		}
+	}
+	return answer
+}
+
+// firstBelow returns the first readable path below a prefix that is among some paths, or that their rollout changes.
+func (s *Set) firstBelow(prefix string, paths []string, mayRead func(path string) bool) (path string, found bool) {
+	var asked []progress.PathVersion
+	for _, path := range paths {
+		if record.CheckPath(path) == nil && mayRead(path) {
+			asked = append(asked, progress.PathVersion{Path: path})
+		}
+	}
+	for _, target := range s.targetsOf(asked) {
+		if record.Covers(prefix, target.Path) && mayRead(target.Path) {
+			return target.Path, true
+		}
+	}
+	return "", false
+}
+
+// anyWaitsForLock reports whether one of some mirrors waits for a restart lock.
+func anyWaitsForLock(mirrors []state) bool {
+	return slices.ContainsFunc(mirrors, func(m state) bool { return m.status.GetLockWait() != "" })
+}
