@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -93,7 +94,12 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if err := cli.CheckOrder("mirror", args[0], args[1]); err != nil {
 		return err
 	}
-	if err := checkSettings(env, &f.settings); err != nil {
+	given := f.settings
+	given.Prefix, _ = record.CleanPrefix(args[0]) // keepDirectory reports an invalid one
+	if err := checkSettings(env, &given); err != nil {
+		return err
+	}
+	if err := checkRestartLock(env, given.RestartLock, !f.once); err != nil {
 		return err
 	}
 	if f.follows() {

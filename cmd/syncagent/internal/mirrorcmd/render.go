@@ -108,6 +108,9 @@ func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.T
 	if err := checkSettings(env, t); err != nil {
 		return nil, store, err
 	}
+	if err := checkRestartLock(env, t.RestartLock, f.follow || f.service != "" || f.dryRun); err != nil {
+		return nil, store, err
+	}
 	if t.FromStore {
 		from, err = env.CleanPrefix(from)
 		if err != nil {
