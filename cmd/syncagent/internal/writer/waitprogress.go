@@ -122,7 +122,8 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []
 			stuck = stuck || h.GetWaiting() != "" || h.GetError() != ""
 			reason = cmp.Or(reason, ownReason(h))
 			if m := waveReason.FindStringSubmatch(h.GetWaiting()); m != nil && step == "" {
-				waitsFor, step = m[1], m[2]
+				waitsFor, _, _ = strings.Cut(m[1], ": ") // the cause of a stop is for the table at the end
+				step = m[2]
 			}
 		}
 	}
