@@ -28,7 +28,7 @@ type state struct {
 
 	last      progress.Verdict   // on the last change that it has tried
 	unsettled []progress.Verdict // on the newest changes in place that have not passed, the oldest first
-	tests     uint32             // as in waveSettings, also without waves; 0: it does not say
+	triesWith uint32             // waveSettings.Tests, also without waves; 0: it does not say
 	template  string             // digest of its template; empty: it has none, or does not say
 	commands  []string           // the prefixes after whose change it runs on_change or a trigger
 
@@ -94,7 +94,7 @@ func (one *Mirror) state() state {
 	status := one.Status()
 	s := state{
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
-		tests: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
+		triesWith: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""

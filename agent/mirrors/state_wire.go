@@ -70,7 +70,7 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	if r.GetRevision() == 0 {
 		s.completeEarlier(r)
 	} else {
-		s.tests = r.GetTests()
+		s.triesWith = r.GetTests()
 	}
 	return s, cmp.Or(waiting, aside, refused, unrendered, behind)
 }

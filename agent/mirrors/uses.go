@@ -96,7 +96,7 @@ func (s *state) usesOf(of []progress.PathVersion, places []uint32) (uses []*apiv
 		if !s.files[i].mirrored {
 			continue
 		}
-		tests := s.tests
+		tests := s.triesWith
 		if !record.AnyCovers(s.commands, p.Path) {
 			tests &^= testsCommand
 		}
