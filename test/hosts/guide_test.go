@@ -88,9 +88,9 @@ func TestGuide(t *testing.T) {
 	r.run("web1", "sed s/listen/lissten/ nginx/conf.d/site.conf | syncagent put /config/nginx/conf.d/site.conf -")
 	r.host("web2").soon("syncagent hosts | grep mirror-incomplete")
 	r.read("docs/rollouts.md",
-		example{begins: "web2$ syncagent hosts", adapt: first},
+		example{begins: "web2$ syncagent hosts", adapt: first, with: map[string]string{"nginx: ...": "nginx:..."}}, // long names wrap the line there
 		example{begins: "web1$ syncagent status", adapt: first},
-		example{begins: "web2$ syncagent history"},
+		example{begins: "web2$ syncagent history", with: map[string]string{"syncagent diff": "syncagent diff --reveal"}}, // the umask made the site private
 		example{
 			begins: "web1$ syncagent rollout", then: serve("rolled"),
 			with:   map[string]string{"--steps web2": "--hold 1s --steps web2" + domain, "(web2)": "(web2" + domain + ")"},
