@@ -58,6 +58,9 @@ func TestRecipes(t *testing.T) {
 	}
 	step("the guide", func() { readGuide(r) })
 	step("moving the admin key", func() { moveAdminKey(r) })
+	if testing.Short() { // each of the deploys to nginx would wait for two probes of ten seconds
+		r.run("admin", `syncagent services show | sed '/name: nginx$/a\      hold: 2s' | syncagent services apply - --wait all`)
+	}
 	for _, p := range chosen {
 		step(p.name, func() { p.read(r) })
 	}
