@@ -1,0 +1,40 @@
+package mirrors
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
+)
+
+func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.hosts = w.hosts[:2]
+		asker, h := w.hosts[0], w.hosts[1]
+		w.boot(asker)
+		w.boot(h)
+		w.settle(map[string]string{"logo": "1"})
+		paths := make([]string, wavesPaths+2) // the empty ones are not valid
+		paths[1], paths[wavesPaths+1] = "/elsewhere", "/app/site"
+		uses, err := asker.running().Uses(w.t.Context(), h.key, paths)
+		w.must(err)
+		want := &apiv1.FileUse{Paths: []uint32{wavesPaths + 1}, Tests: testsMirror | testsCommand, Rollouts: !h.both}
+		if h.template {
+			want.Tests, want.Template = testsTemplate|testsCommand|testsCheck, asker.running().states()[0].template
+		}
+		if len(uses.GetList()) != 1 || !proto.Equal(uses.GetList()[0], want) {
+			w.t.Errorf("%v, want %v", uses, want)
+		}
+
+		question, err := proto.Marshal(&apiv1.WaveQuestion{UsesOf: []string{"/app/site"}})
+		w.must(err)
+		answer, err := h.running().answer(record.KeyOf(simKey("stranger")), question)
+		if err != nil || len(answer.GetUses().GetList()) > 0 {
+			w.t.Errorf("a stranger learns %v, %v", answer, err)
+		}
+	}, hostKind{service: true}, hostKind{both: true}, hostKind{template: true, check: true, service: true})
+}
