@@ -20,6 +20,9 @@ import (
 const (
 	// purgeQuiet is for how long no new request may have come before a purge begins, and purgeAtLatest when it begins anyway.
 	purgeQuiet, purgeAtLatest = 500 * time.Millisecond, 5 * time.Second
+	// purgeAfterDrops is for how long it waits beyond that while entries are being dropped. Each purge copies the whole store, so the
+	// erasure of a large prefix must not cause one every few seconds.
+	purgeAfterDrops = 2 * time.Minute
 	// firstRetry is the wait after a failed purge. It doubles up to lastRetry.
 	firstRetry, lastRetry = 5 * time.Second, 10 * time.Minute
 	// restAfterPurge and restAfterFailure are the least waits before the next purge, in multiples of the time for which writes waited.
@@ -66,11 +69,19 @@ func (s *Store) keepPurged(ctx context.Context) {
 
 // awaitQuiet waits for the requests that come together.
 func (s *Store) awaitQuiet(ctx context.Context) {
-	for range purgeAtLatest / purgeQuiet {
+	for idle, dropping := time.Duration(0), time.Duration(0); idle < purgeAtLatest && dropping < purgeAfterDrops; {
 		before, _ := s.loop.RewriteDue()
-		pause.For(ctx, purgeQuiet)
-		if now, _ := s.loop.RewriteDue(); now == before && !s.purging.dropping.Load() {
+		if !pause.For(ctx, purgeQuiet) {
 			return
+		}
+		now, _ := s.loop.RewriteDue()
+		switch {
+		case s.purging.dropping.Load():
+			dropping += purgeQuiet
+		case now == before:
+			return
+		default:
+			idle += purgeQuiet
 		}
 	}
 }

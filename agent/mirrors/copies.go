@@ -52,7 +52,7 @@ type holder struct {
 // may need others. It may block for two seconds.
 func (s *Set) InUse(ctx context.Context, keys []record.Tag) (used []record.Version, complete bool) {
 	complete = true
-	for _, h := range s.askCopies(ctx, s.asked(keys, nil)) {
+	for _, h := range s.askCopies(ctx, s.asked(keys)) {
 		if h.mayHave && (h.err != nil || h.copies.GetUnknown()) {
 			complete = false
 		}
@@ -72,11 +72,7 @@ func (s *Set) Erasing(ctx context.Context, items []erasure.Item) (obstacles []er
 
 // ErasingBelow is Erasing for an asker that knows the path keys of all directories above the items.
 func (s *Set) ErasingBelow(ctx context.Context, items []erasure.Item, dirs []record.Tag) (obstacles []erasure.Obstacle) {
-	var keys []record.Tag
-	for _, i := range items {
-		keys = append(keys, i.Path)
-	}
-	paths, asked := s.asked(keys, dirs), erasure.NewSet(items)
+	paths, asked := s.askedBy(items, dirs), erasure.NewSet(items)
 	for _, h := range s.askCopies(ctx, paths) {
 		ended, err := s.firstEnded(h.uses, asked)
 		if err != nil {

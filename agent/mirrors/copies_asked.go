@@ -8,6 +8,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 )
 
 // askedPaths are the paths of an erasure, which names them by their hashes.
@@ -15,11 +16,11 @@ type askedPaths struct {
 	network record.NetworkID
 	keys    map[record.Tag]bool
 	dirs    []record.Tag               // all directories above them, by the word of the asker; empty: not known
-	above   func() map[record.Tag]bool // see Set.tagsAbove; it reads the store at its first call
+	above   func() map[record.Tag]bool // as Set.tagsAbove returns it; its first call may read the store
 }
 
-func (s *Set) asked(keys, dirs []record.Tag) *askedPaths {
-	a := &askedPaths{network: s.o.Network, keys: make(map[record.Tag]bool, len(keys)), dirs: dirs}
+func (s *Set) asked(keys []record.Tag) *askedPaths {
+	a := &askedPaths{network: s.o.Network, keys: make(map[record.Tag]bool, len(keys))}
 	for _, key := range keys {
 		a.keys[key] = true
 	}
@@ -47,6 +48,27 @@ func (s *Set) tagsAbove(keys map[record.Tag]bool) map[record.Tag]bool {
 		}
 	}
 	return above
+}
+
+// askedBy returns the paths of some items. The directories of the asker spare the store a read for each path in each round. An item
+// without a version may stand for a whole prefix, so they do not say where its values are.
+func (s *Set) askedBy(items []erasure.Item, dirs []record.Tag) *askedPaths {
+	var keys []record.Tag
+	located := len(dirs) > 0
+	for _, i := range items {
+		keys = append(keys, i.Path)
+		located = located && i.Kind != erasure.None
+	}
+	a := s.asked(keys)
+	a.dirs = dirs
+	if located {
+		above := maps.Clone(a.keys)
+		for _, dir := range dirs {
+			above[dir] = true
+		}
+		a.above = func() map[record.Tag]bool { return above }
+	}
+	return a
 }
 
 // has reports whether a path is one of them.

@@ -209,6 +209,12 @@ func TestG16_MirrorThatCannotAnswerIsNamedIfItMayHaveThePath(t *testing.T) {
 			}
 		}
 		w.wantObstacle(down, w.planErasure("/forgotten"), erasure.Mirror, "does not run")
+		for path, want := range map[string]int{"/app/site": 1, "/other": 0, "/forgotten": 1} { // as the command asks
+			dirs := append(w.network.Tags(path), w.network.PathKey("/"))
+			if got := down.running().ErasingBelow(w.t.Context(), w.planErasure(path), dirs); len(got) != want {
+				w.t.Errorf("%s with its directories: %+v", path, got)
+			}
+		}
 	}, hostKind{idle: true, service: true}, hostKind{idle: true, service: true}, hostKind{idle: true, template: true, service: true}, hostKind{})
 }
 
