@@ -148,6 +148,7 @@ func (p *placed) noteRenewal(f mirror.File) {
 
 // Placed is called by the mirror with the version of the text in its file; zero if it has none.
 func (s *Source) Placed(text record.Version) {
+	defer s.dropEditions()
 	p := s.placed
 	p.mu.Lock()
 	r := p.fetched[text]
