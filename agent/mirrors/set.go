@@ -110,6 +110,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s.now, err = s.build(c)
 	if err == nil {
 		s.sharePrefixes()
+		warnOfWaves(o.Log, c)
 	}
 	return s, err
 }
@@ -137,6 +138,7 @@ func (s *Set) Replace(c *config.Config) error {
 	if err := next.newlyClosed(before); err != nil {
 		return err
 	}
+	warnOfWaves(s.o.Log, c)
 	s.schedule(c, next)
 	return nil
 }
