@@ -71,7 +71,8 @@ func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 	if code != 7 || !strings.Contains(out, "restart lock /locks/db") {
 		t.Errorf("exit code %d: %s", code, out)
 	}
-	c.do("rm", "/locks/db/a/maintenance", "/locks/db/b/maintenance")
+	c.do("rm", "/locks/db/a/maintenance")
+	c.do("rm", "/locks/db/b/maintenance")
 	c.awaitRestart("up a second")
 	c.awaitRestart("up b second")
 	if all := c.restarts(); strings.Contains(all, "replaced") {
