@@ -462,7 +462,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 // responder answers other members, and describes this agent to the server.
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
-		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
+		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, Activity: r.mirrors.Activity,
 		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
 		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet, Joining: r.joining, NoPolicyHint: r.noPolicyHint}
 }

@@ -11,9 +11,15 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// WhyWaiting asks a host, which may be this one, why its files wait for other hosts with some paths, and what its mirrors do with them.
-// It returns nothing if the host does not say before ctx ends. An earlier release gives only the reason.
-func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+// WhyWaiting asks a host, which may be this one, why its files wait for other hosts with some paths. It returns nothing if they do
+// not, or if the host does not say before ctx ends.
+func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string {
+	why, _ := s.Activity(ctx, host, of)
+	return why
+}
+
+// Activity is WhyWaiting, and also returns what the host's mirrors do with the paths. An earlier release gives only the reason.
+func (s *Set) Activity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity) {
 	q := &apiv1.WaveQuestion{}
 	for _, p := range of[:min(len(of), wavesPaths)] {
 		q.Why = append(q.Why, p.Path)
@@ -30,7 +36,7 @@ func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progre
 	return lineOf(report.GetWave().GetFault(), maxLockText), activity
 }
 
-// explain answers WhyWaiting. The reason and the output are those of the first mirror that has one.
+// explain answers Activity. The reason and the output are those of the first mirror that has one.
 func explain(mirrors []state, paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !mayRead(path) })
 	activity := &apiv1.MirrorActivity{}
@@ -77,7 +83,7 @@ func pathsBelow(paths []string, prefix string) []string {
 }
 
 // reason says why the mirror keeps one of the paths at its gate; empty: it does not. It names other paths only to an asker that may read
-// all of the mirror.
+// all of the mirror. It never quotes a command: the one that has stopped a change may belong to a template, or to a wider prefix.
 func (s *state) reason(paths []string, mayRead func(path string) bool) string {
 	if s.gate == nil || !s.runs() {
 		return ""
@@ -87,7 +93,7 @@ func (s *state) reason(paths []string, mayRead func(path string) bool) string {
 			continue
 		}
 		why := g.last.Why
-		if !mayRead(s.scope()) {
+		if g.last.Held || !mayRead(s.scope()) {
 			why = cmp.Or(g.last.brief, why) // without one it names no file
 		}
 		return progress.WaitsForTurn + ": " + why

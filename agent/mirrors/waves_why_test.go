@@ -30,6 +30,19 @@ func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
 	}
 }
 
+func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
+	const brief = "web2 stopped it: the check refused it"
+	stopped := decision{Turn: mirror.Turn{Held: true, Why: brief + " (step 1 of 2, /app/a): secret"}, brief: brief}
+	held := state{
+		status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateSyncing)},
+		gate:   &gateState{last: stopped, queued: map[string]record.Version{"/app/a": {HLC: 1}}, aside: &gateState{}},
+	}
+	got := explain([]state{held}, []string{"/app/a"}, func(string) bool { return true }).GetFault()
+	if want := progress.WaitsForTurn + ": " + brief; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 	for taken, want := range map[bool]apiv1.MirrorActivity_Doing{false: apiv1.MirrorActivity_DOING_UNSPECIFIED, true: apiv1.MirrorActivity_DOING_CHECKING} {
 		s := state{

@@ -3,6 +3,8 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,12 +19,15 @@ import (
 // The progress of a host decides a wait, but says little to a person. So a host is asked once more, when the result stands: why it waits,
 // what its mirrors do, and what a failed command printed. A host that does not answer only lacks this explanation.
 
+// maxExplained is how many hosts are asked at the end of a wait. Each that waits for its wave names the same canary.
+const maxExplained = 64
+
 // askActivity explains the end of a wait for mirrors: a failure by the hosts that are not there, and a success by whether they reload.
 func (q *Querier) askActivity(ctx context.Context, hosts []*hostProgress, stage progress.Stage, done bool) {
 	if stage == progress.StageStored || (done && stage == progress.StageMirrored) {
 		return
 	}
-	q.askAbout(ctx, hosts, timeForLastLook(ctx), func(h *hostProgress) []progress.PathVersion {
+	about := func(h *hostProgress) []progress.PathVersion {
 		switch {
 		case !done:
 			return h.mirroredUpTo(stage - 1)
@@ -30,7 +35,24 @@ func (q *Querier) askActivity(ctx context.Context, hosts []*hostProgress, stage 
 			return h.mirroredUpTo(stage)
 		}
 		return nil
-	})
+	}
+	asked := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return len(about(h)) == 0 })
+	if done && len(asked) > maxExplained { // the answers of a part would give a wrong count
+		return
+	}
+	slices.SortStableFunc(asked, func(a, b *hostProgress) int { return cmp.Compare(b.interest(), a.interest()) })
+	q.askAbout(ctx, asked[:min(len(asked), maxExplained)], timeForLastLook(ctx), about)
+}
+
+// interest is higher for a host whose answer explains more. Only one that has failed by itself has the output of a command.
+func (h *hostProgress) interest() int {
+	switch {
+	case strings.Contains(h.last.Fault, progress.HeldBack):
+		return 0
+	case h.last.Fault == "":
+		return 1
+	}
+	return 2
 }
 
 // askWhyWaiting asks the hosts that are not done with a version that they have stored, without a fault.
@@ -55,7 +77,7 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 
 // askAbout asks each host about the paths that about returns for it, if there are any.
 func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, atMost time.Duration, about func(*hostProgress) []progress.PathVersion) {
-	if q.own.WhyWaiting == nil {
+	if q.own.Activity == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, atMost)
@@ -63,7 +85,7 @@ func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, atMost ti
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		if paths := about(h); len(paths) > 0 {
-			all.Go(func() { h.waiting, h.activity = q.own.WhyWaiting(ctx, h.key, paths) })
+			all.Go(func() { h.waiting, h.activity = q.own.Activity(ctx, h.key, paths) })
 		}
 	}
 	all.Wait()
@@ -80,6 +102,7 @@ func (h *hostProgress) mirroredUpTo(stage progress.Stage) (found []progress.Path
 }
 
 // explanation returns what a caller may know of the answer to askAbout. Its texts need the right to read all that they may name.
+// A command can also print what is not in the store. So short of reading everything, only a caller that may deploy gets the output.
 func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting string, activity *apiv1.MirrorActivity) {
 	mayRead := c.Control || c.MayRead(p, cmp.Or(h.activity.GetScope(), "/"))
 	waiting = h.waiting
@@ -91,7 +114,9 @@ func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting str
 	}
 	activity = proto.CloneOf(h.activity)
 	activity.Scope = ""
-	if activity.GetOutput() != "" && !mayRead {
+	deploys := slices.ContainsFunc(h.placed, func(v progress.PathVersion) bool { return c.MayWrite(p, v.Path) })
+	maySee := c.Control || c.MayRead(p, "/") || mayRead && deploys
+	if activity.GetOutput() != "" && !maySee {
 		activity.Output, activity.OutputWithheld = "", true
 	}
 	return waiting, activity

@@ -152,7 +152,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 		f.Message += ": " + failedOn(failed, heldBack)
 		f.Hint = "`syncagent status` on the host shows the cause, `syncagent hosts PATH` the progress"
 		if len(outputs) == 0 && slices.ContainsFunc(r.GetHosts(), withholdsOutput) {
-			f.Hint += "; with `share_output` (--share-output), the command's output is shown here to all who may read the mirror's prefix"
+			f.Hint += "; with `share_output` (--share-output), the command's output is shown here to writers who may read the mirror's prefix"
 		}
 	}
 	if len(lacking) > 0 {

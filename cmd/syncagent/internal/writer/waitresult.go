@@ -17,6 +17,7 @@ type hostResult struct {
 	reached  bool // it has brought some part of the paths to the stage
 	behind   bool // it was not seen to do so with another part, since enough others had
 	reloaded bool // a command has run there for a write of this one
+	silent   bool // it has not said whether one has
 }
 
 // add takes the answer about one part of the paths. With named hosts, only these count. Written tells new versions from those that the
@@ -35,6 +36,7 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 		case slices.Contains(r.GetStored(), h.GetName()):
 			its.reached = true
 			its.reloaded = its.reloaded || (written && h.GetActivity().GetReloads())
+			its.silent = its.silent || (written && h.GetActivity() == nil)
 		case !h.GetUnmirrored():
 			its.behind = true
 		}
@@ -44,7 +46,7 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 
 // text is empty if no host was seen to reach the stage.
 func (res *result) text(stage apiv1.Stage) string {
-	reached, reloaded := 0, 0
+	reached, reloaded, unknown := 0, 0, false
 	for _, h := range res.hosts {
 		if !h.reached || h.behind {
 			continue
@@ -52,6 +54,8 @@ func (res *result) text(stage apiv1.Stage) string {
 		reached++
 		if h.reloaded {
 			reloaded++
+		} else if h.silent {
+			unknown = true
 		}
 	}
 	switch {
@@ -61,7 +65,7 @@ func (res *result) text(stage apiv1.Stage) string {
 		return "nothing has changed, and " + hostsHave(reached) + " the values"
 	case stage == apiv1.Stage_STAGE_STORED:
 		return hostsHave(reached) + " stored the change"
-	case reloaded == 0:
+	case reloaded == 0, unknown:
 		return hostsHave(reached) + " applied the change"
 	case reloaded == reached:
 		return hostsHave(reached) + " reloaded"

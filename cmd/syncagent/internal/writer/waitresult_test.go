@@ -10,13 +10,16 @@ import (
 )
 
 func TestResultClaimsOnlyWhatWasSeen(t *testing.T) {
-	// A part has a letter for each host: it has reloaded, has the files, is behind, or has no mirror.
+	// A part has a letter for each host: it has reloaded, has the files, has them with an older release, is behind, or has no mirror.
 	answer := func(part string) *apiv1.WaitResponse {
 		r := &apiv1.WaitResponse{}
 		for i, is := range part {
 			name := string(rune('a' + i))
 			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Unmirrored: is == '-', Activity: &apiv1.MirrorActivity{Reloads: is == 'r'}})
-			if is == 'r' || is == 'f' {
+			if is == 'o' {
+				r.Hosts[i].Activity = nil
+			}
+			if strings.ContainsRune("rfo", is) {
 				r.Stored = append(r.Stored, name)
 			}
 		}
@@ -31,6 +34,7 @@ func TestResultClaimsOnlyWhatWasSeen(t *testing.T) {
 		{"rrr-", nil, true, "3 hosts have reloaded"},
 		{"rrr", []string{"b"}, true, "1 host has reloaded"},
 		{"rrf", nil, true, "3 hosts have applied the change, and 2 hosts have reloaded"},
+		{"rro", nil, true, "3 hosts have applied the change"},
 		{"ff", nil, true, "2 hosts have applied the change"},
 		{"rrb r-r", nil, true, "2 hosts have reloaded"},
 		{"rr", nil, false, "nothing has changed, and 2 hosts have the values"},

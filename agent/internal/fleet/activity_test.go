@@ -1,0 +1,67 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+)
+
+type prefixRights struct{ reads, writes string }
+
+func (r prefixRights) MayRead(_ *acl.Policy, path string) bool  { return record.Covers(r.reads, path) }
+func (r prefixRights) MayWrite(_ *acl.Policy, path string) bool { return record.Covers(r.writes, path) }
+
+func TestG7_SharedOutputIsForWritersThatReadTheWholeMirror(t *testing.T) {
+	for _, c := range []struct {
+		scope, reads, writes string
+		sees                 bool
+	}{
+		{"/app", "/", "/other", true},
+		{"/app", "/app", "/app/sites", true},
+		{"/app", "/app", "/other", false},
+		{"/app", "/app/sites", "/app/sites", false},
+		{"/", "/app", "/app", false},
+	} {
+		h := hostProgress{placed: []progress.PathVersion{{Path: "/app/sites/a"}}, activity: &apiv1.MirrorActivity{Output: "secret", Scope: c.scope}}
+		_, got := h.explanation(&access.Caller{Rights: prefixRights{c.reads, c.writes}}, nil)
+		if sees := got.GetOutput() != ""; sees != c.sees || got.GetOutputWithheld() == sees {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
+	var asked atomic.Int64
+	q := &Querier{own: Responder{Activity: func(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+		asked.Add(1)
+		return "", &apiv1.MirrorActivity{}
+	}}}
+	fleetAt := func(stage progress.Stage, fault string) (hosts []*hostProgress) {
+		for range 3 * maxExplained {
+			last := progress.Progress{Of: []progress.Reached{{Stage: stage}}, Fault: fault}
+			hosts = append(hosts, &hostProgress{placed: []progress.PathVersion{{Path: "/a"}}, last: last})
+		}
+		return hosts
+	}
+
+	done := fleetAt(progress.StageTriggered, "")
+	q.askActivity(t.Context(), done, progress.StageTriggered, true)
+	q.askActivity(t.Context(), done[:3], progress.StageTriggered, true)
+	if n := asked.Swap(0); n != 3 {
+		t.Errorf("%d questions after a success, want only the 3 of the small fleet", n)
+	}
+
+	canary := fleetAt(progress.StageStored, "mirror m: the check refused it")[:1]
+	held := fleetAt(progress.StageStored, "mirror m: "+progress.HeldBack+"web1 stopped it")
+	q.askActivity(t.Context(), slices.Concat(held, canary), progress.StageTriggered, false)
+	if n := asked.Load(); n != maxExplained || canary[0].activity == nil {
+		t.Errorf("%d questions after a failure, and the canary has said %v", n, canary[0].activity)
+	}
+}
