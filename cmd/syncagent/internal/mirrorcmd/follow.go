@@ -102,13 +102,6 @@ func awaitRepair(ctx context.Context, dir string, faults error) bool {
 	return false
 }
 
-// isSameFile reports whether two names lead to one file.
-func isSameFile(a, b string) bool {
-	infoA, errA := os.Stat(a)
-	infoB, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
-}
-
 // followTemplate keeps the file of a template until ctx ends. Before is as for followPrefix.
 func followTemplate(ctx context.Context, env *cli.Env, from, file string, f renderOptions, before *mirrors.Mirror) error {
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
@@ -128,10 +121,6 @@ func followTemplate(ctx context.Context, env *cli.Env, from, file string, f rend
 		}
 		if isSpecial(file) {
 			return nil, cli.Usagef("--follow needs a regular file, which %s is not", file)
-		}
-		if !own.FromStore && isSameFile(own.Source, own.Destination) { // a single run may fill a template in place
-			return nil, cli.Usagef("%s is the template, which the first text would overwrite", own.Destination).
-				WithHint("keep the template in a file of its own")
 		}
 		return openTemplate(env, own, store, f)
 	})

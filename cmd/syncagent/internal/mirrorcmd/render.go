@@ -274,6 +274,13 @@ func isSpecial(file string) bool {
 	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
 }
 
+// isSameFile reports whether two names lead to one file.
+func isSameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
+}
+
 // openTemplate is newTemplate for the file behind the destination, if the files of this host allow it.
 func openTemplate(env *cli.Env, t config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
 	file, err := template.Behind(t.Destination)
@@ -285,6 +292,11 @@ func openTemplate(env *cli.Env, t config.TemplateConfig, store mirrors.Source, f
 	}
 	if info, err := os.Stat(file); err == nil && info.IsDir() {
 		return nil, cli.Usagef("%s is a directory: name the file in it", file)
+	}
+	follows := f.follow || f.service != "" // a single run may fill a template in place
+	if follows && !t.FromStore && isSameFile(t.Source, file) {
+		return nil, cli.Usagef("%s is the template, which the first text would overwrite", t.Destination).
+			WithHint("keep the template in a file of its own")
 	}
 	if err := checkPlace(env, file); err != nil {
 		return nil, err
