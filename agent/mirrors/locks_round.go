@@ -281,7 +281,8 @@ func (all *locks) askAll(ctx context.Context, path string, hosts []lockHost) map
 	inParallel(len(hosts), func(i int) {
 		ctx, cancel := all.network.forQuestion(ctx, hosts[i].key)
 		defer cancel()
-		p, err := all.o.Follow(ctx, hosts[i].key, []progress.PathVersion{{Path: path}, {Path: hosts[i].path}}, progress.StageNone)
+		// A host asks its mirrors, and so vouchesFor, only about a version that it has.
+		p, err := all.o.Follow(ctx, hosts[i].key, []progress.PathVersion{{Path: path}, {Path: hosts[i].path, Version: hosts[i].Version}}, progress.StageNone)
 		switch {
 		case err != nil || len(p.Of) != 2:
 		case p.Fault != "": // see vouchesFor
