@@ -112,13 +112,13 @@ func isLockNote(note string) bool { return note == mirror.WaitsForTurn+waitsForL
 
 // lockState is what a gate knows of the lock of its mirror.
 type lockState struct {
-	prefix string
-	any    bool // the mirror is the follower of the services file, whose changes may need any lock
-	lacks  bool
+	prefix  string
+	anyLock bool // the mirror is the follower of the services file, whose changes may need any lock
+	lacks   bool
 }
 
 func (s *state) lockState() lockState {
-	return lockState{prefix: s.status.GetRestartLock(), any: s.status.GetName() == api.FollowerName, lacks: s.lacksLock}
+	return lockState{prefix: s.status.GetRestartLock(), anyLock: s.status.GetName() == api.FollowerName, lacks: s.lacksLock}
 }
 
 // setLock is for the first gate of a mirror.

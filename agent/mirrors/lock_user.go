@@ -32,6 +32,7 @@ type lockUser struct {
 	mu        sync.Mutex
 	granted   bool
 	skipped   time.Time     // when an operator let it do without the lock; zero: no skip stands
+	untold    bool          // the agent has not heard of the last skip, whose run may have failed by now
 	used      bool          // a command has started since the lock was last given back, or since the skip
 	fails     bool          // see restartlock.Use, as of the last look
 	wanted    bool          // a command waits
@@ -93,7 +94,7 @@ func (u *lockUser) Wait() string {
 func (u *lockUser) Skip() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.skipped, u.used = time.Now(), false
+	u.skipped, u.untold, u.used = time.Now(), true, false
 	u.wake.Notify()
 	u.notify()
 }
@@ -132,7 +133,7 @@ func (u *lockUser) need(look func() restartlock.Use) (need apiv1.LockRequest_Nee
 		u.skipped = time.Time{}
 	}
 	switch {
-	case !u.skipped.IsZero():
+	case !u.skipped.IsZero(), u.untold:
 		need = apiv1.LockRequest_NEED_SKIP
 	case rests && !awaitsChange && use == restartlock.Use{}:
 		need = apiv1.LockRequest_NEED_DONE
@@ -144,7 +145,7 @@ func (u *lockUser) need(look func() restartlock.Use) (need apiv1.LockRequest_Nee
 }
 
 // take notes the answer of the agent. While that is away, a grant stands: nothing expires.
-func (u *lockUser) take(answer *apiv1.LockAnswer, err error) (granted bool) {
+func (u *lockUser) take(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer, err error) (granted bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {
@@ -154,6 +155,7 @@ func (u *lockUser) take(answer *apiv1.LockAnswer, err error) (granted bool) {
 		u.why = restartlock.Waits(u.prefix) + ": the agent of this host does not know the setting; upgrade and restart it"
 	default:
 		u.why = answer.GetWhy()
+		u.untold = u.untold && need != apiv1.LockRequest_NEED_SKIP
 		if answer.GetGranted() != u.granted {
 			u.granted = answer.GetGranted()
 			u.notify()
@@ -182,7 +184,8 @@ func (one *Mirror) runLock(ctx context.Context) {
 		waits := r.GetNeed() == apiv1.LockRequest_NEED_WANT && !granted
 		if waits || r.GetNeed() != told.GetNeed() || r.GetFails() != told.GetFails() || time.Since(toldAt) >= useRepeat {
 			r.Dir = one.Status().Dir
-			granted = u.take(one.askLock(ctx, r))
+			answer, err := one.askLock(ctx, r)
+			granted = u.take(r.GetNeed(), answer, err)
 			told, toldAt = r, time.Now()
 		}
 		if why := u.Wait(); why != logged && why != restartlock.Waits(u.prefix) && ctx.Err() == nil {

@@ -324,7 +324,7 @@ func (all *locks) holdsAndFails(of lockState) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for prefix, l := range all.byPrefix {
-		if (of.any || prefix == of.prefix) && l.anyUser(func(u *lockUse) bool { return u.mayBeDown() && u.fails }) {
+		if (of.anyLock || prefix == of.prefix) && l.anyUser(func(u *lockUse) bool { return u.mayBeDown() && u.fails }) {
 			return true
 		}
 	}
