@@ -57,6 +57,11 @@
 //	silence.go     decides when an expired value may leave a template, by contacts.go, left.go, silence_census.go and silence_far.go
 //	renewed.go     translates between the versions of a renewed value
 //
+// # Restart locks
+//
+//	lock_user.go  gets the lock for one mirror, in its process; lock_gate.go has a change wait for it with its old files
+//	locks*.go     take the lock for the host, in the agent, and lend it to those users
+//
 // # Waves
 //
 // The files are named waves_*.go, and the gate is in waves.go.
