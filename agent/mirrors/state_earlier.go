@@ -31,7 +31,9 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 		return
 	}
 	r.Mirror.RestartLock, r.Mirror.LockWait = "", ""
-	r.State.LacksLock, r.State.LockOnly = false, false
+	if r.GetState() != nil {
+		r.State.LacksLock, r.State.LockOnly = false, false
+	}
 	if h := r.GetResult().GetHolds(); h != nil {
 		h.Locked, h.Holds = false, holds(h.GetHolds()).without(apiv1.MirrorHold_KIND_LOCK)
 		for _, one := range h.GetHolds() {
