@@ -2,6 +2,7 @@ package erasecmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -51,14 +52,18 @@ func TestPlanForAnotherPathIsRefused(t *testing.T) {
 	}
 }
 
-// confirming is an agent whose answers to Confirm come from a function.
+// confirming is an agent whose answers to Confirm come from a function. For nil it refuses the request, as one with an unknown field.
 type confirming struct {
 	apiv1connect.UnimplementedErasuresHandler
 	answer func(*apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse
 }
 
 func (c confirming) Confirm(_ context.Context, r *connect.Request[apiv1.ConfirmErasureRequest]) (*connect.Response[apiv1.ConfirmErasureResponse], error) {
-	return connect.NewResponse(c.answer(r.Msg)), nil
+	answer := c.answer(r.Msg)
+	if answer == nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(api.UnknownField))
+	}
+	return connect.NewResponse(answer), nil
 }
 
 func envOf(t *testing.T, answer func(*apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse) *cli.Env {
@@ -220,5 +225,21 @@ func TestQuestionNamesAllDirectoriesAboveItsPathsOrNone(t *testing.T) {
 	}
 	if dirs := p.dirsAbove([]erasure.Item{{Path: key}, {Path: record.Tag{1}}}); dirs != nil {
 		t.Errorf("beside a path without a name: %x", dirs)
+	}
+}
+
+func TestAgentOfAnEarlierReleaseIsAskedWithoutDirectories(t *testing.T) {
+	t.Parallel()
+	env := envOf(t, func(r *apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse {
+		if len(r.GetQuestion().GetDirs()) > 0 {
+			return nil
+		}
+		return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a")}}
+	})
+	key := network.PathKey("/app/db")
+	p := &plan{network: network, names: map[record.Tag]string{key: "/app/db"}}
+	last, err := newPoll(p, []erasure.Item{{Path: key, Kind: erasure.None}}, nil).once(t.Context(), env, false)
+	if err != nil || len(last.hosts) != 1 || !last.hosts[0].GetConfirmed() {
+		t.Errorf("got %v, %v", last, err)
 	}
 }
