@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/savepoint"
 	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/step"
 )
 
 // Leftover is what a mirror or template has left behind when it ended for good; see EndClaim.
@@ -17,6 +19,7 @@ type Leftover struct {
 	Target   string   // the directory, or the one file
 	Rendered bool     // by a template
 	Files    []string // relative and sorted; only those that nobody has edited
+	Values   []string // the paths of the values in a Rendered file, sorted; only a template that can hold a change back records them
 }
 
 // Leftover returns the files of the directory's ended mirror. There are none if it has only published them, or another mirror has taken
@@ -38,6 +41,8 @@ func (d StateDir) Leftover() (left Leftover, err error) {
 			slices.Sort(files)
 			left = Leftover{Prefix: now.Header.Prefix, Target: filepath.Join(root.Dir, root.File), Files: files}
 			left.Rendered = root.File != "" && !marker.Value && marker.OnlyFile() == ""
+			text, _ := j.Base(root.File)
+			left.Values = slices.Sorted(maps.Keys(step.ParseValues(text.MadeOf).Shown()))
 		}
 		return nil
 	})

@@ -167,7 +167,7 @@ func withdrawnIn(ctx context.Context, agent *client.Client, state mirror.StateDi
 	for _, file := range left.Files {
 		paths := []string{record.Join(left.Prefix, file)}
 		if left.Rendered {
-			paths = slices.Collect(maps.Keys(template.RememberedIn(string(state))))
+			paths = renderedFrom(state, left)
 		}
 		for _, path := range paths {
 			asked = append(asked, &apiv1.KnownRequest_Version{Path: path, Version: record.Version{}.String()})
@@ -186,6 +186,14 @@ func withdrawnIn(ctx context.Context, agent *client.Client, state mirror.StateDi
 	}
 	left.Files = slices.Compact(left.Files)
 	return left, nil
+}
+
+// renderedFrom returns the paths of the values that the file of an ended template may have, sorted. Behind a change that waited or was
+// refused, these are more than the template has read last.
+func renderedFrom(state mirror.StateDir, left mirror.Leftover) []string {
+	paths := slices.AppendSeq(slices.Clone(left.Values), maps.Keys(template.RememberedIn(string(state))))
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // leftoverReport speaks for the files of one ended service.
@@ -209,7 +217,7 @@ func (r *leftoverReport) listedAs(name string) *apiv1.HeldFiles_Service {
 	var paths []string
 	prefix := r.left.Prefix
 	if r.left.Rendered {
-		prefix, paths = "/", slices.Sorted(maps.Keys(template.RememberedIn(string(r.state))))
+		prefix, paths = "/", renderedFrom(r.state, r.left)
 	} else {
 		for _, file := range r.left.Files {
 			paths = append(paths, record.Join(prefix, file))

@@ -61,7 +61,8 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
     - {name: open, prefix: /p1, dir: 'OUT/open', include: [common]}
   templates:
     - {name: token, source: /t/token, from_store: true, destination: 'OUT/token', strict_expiry: true}
-    - {name: password, source: /t/password, from_store: true, destination: 'OUT/password'}
+    - {name: password, source: /t/password, from_store: true, destination: 'OUT/password', check_in_place: true,
+       check: 'if grep -q refused $HOME/out/password; then touch $HOME/refused; false; fi'}
 `, "OUT", f.top+"/{self}/out")), 0o600))
 	f.do("services", "apply", f.top+"/services.yaml", "--wait", "all")
 	awaitFiles("open", "password", "secrets", "token", "open/common", "secrets/common", "secrets/only0", "secrets/ttl0")
@@ -72,6 +73,15 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 	f.eventually(func() string {
 		if len(copies()) == 0 {
 			return "the template has not recorded its values"
+		}
+		return ""
+	})
+	// The file keeps a secret that the template no longer reads.
+	f.do("put", "/t/password", "refused", "--wait", "all")
+	f.eventually(func() string {
+		_, unchecked := os.Stat(b.dir + "/refused")
+		if text, _ := os.ReadFile(b.dir + "/out/password"); unchecked != nil || string(text) == "refused" {
+			return "the edit has not been taken back"
 		}
 		return ""
 	})
