@@ -42,6 +42,7 @@ type crashCase struct {
 	lost   bool              // the journal was
 	many   bool              // the news share one sync of the file system
 	apart  bool              // the state is on another mount
+	noView bool              // the host cannot show staged files to the check
 }
 
 var crashCases = []crashCase{
@@ -59,6 +60,11 @@ var crashCases = []crashCase{
 	{
 		name: "swap rolled back across mounts", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") },
 		stays: true, shows: true, apart: true,
+	},
+	{name: "refused without a view", opt: func(o *Options) { o.Check = shell("false") }, stays: true, shows: true, noView: true},
+	{
+		name: "swap refused without a view across mounts", opt: func(o *Options) { o.Swap, o.Check = SwapDirectory, shell("false") },
+		stays: true, shows: true, apart: true, noView: true,
 	},
 	{name: "journal lost", news: newsAfterLoss, lost: true},
 	{name: "journal lost, swap", opt: func(o *Options) { o.Swap = SwapDirectory }, news: newsAfterLoss, lost: true},
@@ -130,6 +136,9 @@ func (c *crashCase) mirror(t *testing.T, src *fakeSource, d *crashDisk) *Mirror 
 	}
 	d.apart = c.apart || stateIsApart()
 	m.disk, m.settle, m.grace, m.run = d, 0, 0, trueOrFalse
+	if c.noView {
+		withoutSandbox(m)
+	}
 	return m
 }
 
@@ -437,7 +446,7 @@ func onlyWhole(got map[string]string, states []map[string]string, together bool)
 func (c *crashCase) tried(t *testing.T, start *crashDisk) map[string]string {
 	d := start.after(nothingIsLost)
 	m := c.mirror(t, c.agreed(t), d)
-	m.o.Trial = nil
+	m.o.Check, m.o.Trial = nil, nil
 	if _, err := once(m); err != nil {
 		t.Fatal(err)
 	}

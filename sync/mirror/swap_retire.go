@@ -32,14 +32,15 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.o.Log.Warn("the time of a replaced generation cannot be set", "dir", g.o.Dir, "generation", dir, "error", err)
 	}
-	many, err := g.dir.top.UnshareFew(dir, g.mayTakeBack()) // after a rollback it is live again
+	mayReturn := g.mayTakeBack() || len(g.j.Summary().Undo) > 0 // after a crash, only the journal knows of a check in place
+	many, err := g.dir.top.UnshareFew(dir, mayReturn)
 	g.warnShared(err)
 	g.dropLater()
 	if many {
 		g.unshareLater()
 	}
 	moved := g.state.TakeGeneration(g.dir.root.Dir, g.o.Dir, dir)
-	if moved != nil && !g.o.Triggers.Empty() && !g.mayTakeBack() { // it goes before the commands run
+	if moved != nil && !g.o.Triggers.Empty() && !mayReturn { // it goes before the commands run
 		if err := g.dir.top.ClearDir(dir); err != nil {
 			g.o.Log.Warn("an old generation cannot be removed", "dir", g.o.Dir, "generation", dir, "error", err)
 		}
