@@ -33,7 +33,7 @@ func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, 
 		notices = append(notices, closedToGroup(env, &f.settings))
 	}
 	switch chosen := fs.FileMode(f.settings.FileMode); {
-	case f.settings.Mode == string(mirror.ModePush):
+	case f.settings.Mode == string(mirror.ModePush), env.Quiet: // cron would mail it at every run
 	case chosen != 0 && private.Is(chosen):
 		notices = append(notices, openToAll(env, &f.settings))
 	case f.dryRun || f.service != "": // any other run logs it
