@@ -23,8 +23,8 @@ import (
 // Status implements fleet.Mirrors.
 func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	for _, m := range s.states() {
-		if note := s.waves.locks.note(m.status); note != "" {
-			m.status.Notes = append(slices.Clip(m.status.GetNotes()), note)
+		if m.status.GetRestartLock() != "" {
+			s.waves.locks.addNote(m.status)
 		}
 		list, triggers = append(list, m.status), append(triggers, m.triggers...)
 	}

@@ -350,6 +350,13 @@ func (all *locks) watch(prefix string) {
 	}
 }
 
+// addNote adds note to a status, if there is one.
+func (all *locks) addNote(m *apiv1.Mirror) {
+	if note := all.note(m); note != "" {
+		m.Notes = append(slices.Clip(m.GetNotes()), note)
+	}
+}
+
 // note says that a mirror keeps other hosts from its lock, or that another host blocks it; empty: neither.
 func (all *locks) note(m *apiv1.Mirror) string {
 	all.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
 
@@ -31,6 +32,8 @@ type services struct {
 	file  string // empty: nothing is kept
 	log   *slog.Logger
 	taken func() []string // returns the names of the mirrors in the configuration
+
+	changed pause.Signal // is notified when a service has come, gone or got other settings; may be nil
 
 	isDenied func(prefix string) bool // reports whether the policy keeps some of a prefix from this host
 
@@ -122,7 +125,7 @@ func (s *services) save() {
 		s.log.Error("cannot record the services of this host: after a restart it may miss that one has stopped", "error", err)
 	}
 	s.kept, s.unsaved = now, err != nil
-	s.waves.locks.look.Notify()
+	s.changed.Notify()
 }
 
 // ended notes that a process has ended. Its service may come back.

@@ -106,7 +106,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
-	s.services.taken = s.titles
+	s.services.taken, s.services.changed = s.titles, s.waves.locks.look
 	s.now, err = s.build(c)
 	if err == nil {
 		s.sharePrefixes()
