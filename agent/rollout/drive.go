@@ -98,7 +98,7 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 func (d *Steps) waitShown(ctx context.Context, s *Status) {
 	for end := time.Now().Add(readyWait); time.Now().Before(end); {
 		hosts, _, err := d.hosts(ctx, s.Prefix)
-		behind := func(h Host) bool { return h.Why == "" && !h.Done && (!h.Known || slices.Contains(s.Hosts, h.ID)) }
+		behind := func(h Host) bool { return h.lags() || h.Why == "" && !h.Done && slices.Contains(s.Hosts, h.ID) }
 		if err != nil || !slices.ContainsFunc(hosts, behind) || !pause.For(ctx, askEvery/4) {
 			return
 		}
@@ -221,8 +221,8 @@ func (d *Steps) waitReady(ctx context.Context, s *Status) ([]Host, error) {
 func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 	var healthySince, failingSince time.Time // of the hosts, and of the probe; zero: not now
 	reported, reportedAt := "", time.Now()
-	for end := time.Now().Add(s.Timeout); ; {
-		names, waits, err := d.poll(ctx, s)
+	for began := time.Now(); ; {
+		names, waits, err := d.poll(ctx, s, time.Since(began) < readyWait)
 		if err != nil {
 			return err
 		}
@@ -253,7 +253,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 			d.Say("waiting: %s", waits)
 			reported, reportedAt = waits, now
 		}
-		if now.After(end) {
+		if now.Sub(began) > s.Timeout {
 			return failure("the step took longer than %s: %s", s.Timeout, waits)
 		}
 		if !pause.For(ctx, askEvery) {
@@ -263,8 +263,9 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 }
 
 // poll returns the hosts that are well with the change, and what has to be waited for; empty: nothing. Hosts that do not answer
-// take the change when they are back, and hold up nobody unless they are the last canary of a set.
-func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits string, err error) {
+// take the change when they are back, and hold up nobody unless they are the last canary of a set. While the step is fresh, it also
+// waits for hosts that have yet to learn of it.
+func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string, waits string, err error) {
 	var hosts []Host
 	err = d.heartbeat(ctx, s)
 	if err == nil {
@@ -275,7 +276,10 @@ func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits stri
 	}
 	for _, h := range hosts {
 		switch {
-		case !slices.Contains(s.Hosts, h.ID) || !h.Known:
+		case !slices.Contains(s.Hosts, h.ID):
+		case h.lags() && fresh:
+			waits = cmp.Or(waits, h.Name+" is not done")
+		case !h.Known:
 		case h.Why != "":
 			return nil, "", failure("%s: %s", h.Name, h.Why)
 		case h.Done:
@@ -295,11 +299,18 @@ func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits stri
 	return names, waits, err
 }
 
-// readers is hosts for the values of the rollout. It notes the answer.
+// readers is hosts for the values of the rollout. It notes the answer. A host that has passed stays so while it lags: each heartbeat is
+// a new value, and would otherwise restart the hold.
 func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready bool, err error) {
 	hosts, ready, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
 	if err != nil {
 		return nil, false, err
+	}
+	for i, h := range hosts {
+		passed := func(before Host) bool { return before.ID == h.ID && before.Done }
+		if h.lags() && slices.Contains(s.Hosts, h.ID) && slices.ContainsFunc(d.asked, passed) {
+			hosts[i].Known, hosts[i].Able, hosts[i].Done = true, true, true
+		}
 	}
 	d.asked, d.without = hosts, nil
 	for _, h := range hosts {

@@ -24,6 +24,9 @@ type Host struct {
 	Blocks   bool   // it holds a restart lock and fails, so no other host can load the change before it
 }
 
+// lags reports whether the host answers, but has yet to store a value that it was asked about.
+func (h Host) lags() bool { return !h.Known && h.Why == "" }
+
 // DefaultSteps takes one host, then a tenth of them, then all.
 var DefaultSteps = []string{"1", "10%", "all"}
 

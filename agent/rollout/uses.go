@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -17,8 +19,12 @@ import (
 	"syncagent/internal/progress"
 )
 
-// filesAtOnce is how many files are asked about together, where hosts do not say how they use them.
-const filesAtOnce = 8
+const (
+	filesAtOnce = 16                     // are asked about together, where hosts do not say how they use them
+	briefWait   = 400 * time.Millisecond // see askWithout
+)
+
+const whyNotDone = "it is not done with the change"
 
 // use is how one mirror or template uses one changed path.
 type use struct {
@@ -47,6 +53,23 @@ func (d *Steps) ask(ctx context.Context, request *apiv1.RolloutRequest) ([]*apiv
 		return nil, client.ErrorOf(err)
 	}
 	return r.Msg.GetHosts(), nil
+}
+
+// askWithout asks about a path, given the IDs of hosts that seem to be off. Those use up all the time that a question has, so it gets
+// little at first, and the usual time only if another host needs that.
+func (d *Steps) askWithout(ctx context.Context, path string, off map[string]bool) ([]*apiv1.HostProgress, error) {
+	if len(off) > 0 {
+		answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: path, Timeout: durationpb.New(briefWait)})
+		late := func(h *apiv1.HostProgress) bool { return seemsOff(h) && !off[h.GetPeerId()] }
+		if err != nil || !slices.ContainsFunc(answers, late) {
+			return answers, err
+		}
+	}
+	return d.ask(ctx, &apiv1.RolloutRequest{Path: path})
+}
+
+func seemsOff(h *apiv1.HostProgress) bool {
+	return h.GetStage() == apiv1.Stage_STAGE_UNSPECIFIED && h.GetError() != ""
 }
 
 // askUses asks all hosts how they use the changed paths. The result is empty if the agent is of an earlier release.
@@ -78,6 +101,7 @@ func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
 // eachSilentUser calls fn for each changed file and each host that has not said how it uses them, unless it is known to have no use for
 // that file. Earlier releases tell only this much, and for one file at a time. Staged says that the rollout has not ended.
 func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged bool, fn func(u *user, path string, h *apiv1.HostProgress)) error {
+	off := map[string]bool{}
 	for changes := range slices.Chunk(s.Changes, filesAtOnce) {
 		answers, errs := make([][]*apiv1.HostProgress, len(changes)), make([]error, len(changes))
 		var asking sync.WaitGroup
@@ -86,7 +110,7 @@ func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged
 			if staged && !c.Remove {
 				at = FilePath(s.Prefix, c.Path)
 			}
-			asking.Go(func() { answers[i], errs[i] = d.ask(ctx, &apiv1.RolloutRequest{Path: at}) })
+			asking.Go(func() { answers[i], errs[i] = d.askWithout(ctx, at, off) })
 		}
 		asking.Wait()
 		err := cmp.Or(slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, client.ErrNotFound) })...)
@@ -98,6 +122,9 @@ func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged
 		}
 		for i, c := range changes {
 			for _, h := range answers[i] {
+				if seemsOff(h) {
+					off[h.GetPeerId()] = true
+				}
 				u := cmp.Or(all[h.GetPeerId()], &user{name: h.GetName()})
 				all[h.GetPeerId()] = u
 				if !u.said && !h.GetUnmirrored() {
@@ -137,13 +164,16 @@ func (d *Steps) findBystanders(ctx context.Context, s *Status, hosts []Host) (na
 		err = d.eachSilentUser(ctx, s, all, false, func(u *user, path string, h *apiv1.HostProgress) {
 			u.uses = append(u.uses, use{path: path, stepped: true})
 			if h.GetStage() != apiv1.Stage_STAGE_TRIGGERED {
-				u.why = cmp.Or(u.why, h.GetError(), "it is not done with the change")
+				u.why = cmp.Or(u.why, h.GetError(), whyNotDone)
 			}
 		})
 	}
 	for _, h := range hosts {
 		u := cmp.Or(all[h.ID], &user{name: h.Name})
 		u.why = cmp.Or(h.Why, u.why)
+		if !h.Done && slices.Contains(s.Hosts, h.ID) {
+			u.why = cmp.Or(u.why, whyNotDone)
+		}
 		all[h.ID] = u
 	}
 	for id, u := range all {

@@ -3,6 +3,7 @@ package lives
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -133,9 +135,40 @@ func earlierAgent(h *host) transport {
 		if err != nil {
 			return nil, err
 		}
+		request := &apiv1.RolloutRequest{}
+		if callOf(r) == "KV.Rollout" && proto.Unmarshal(body, request) == nil && len(request.GetUsesOf()) > 0 {
+			body = protowire.AppendVarint(protowire.AppendTag(body, protowire.MaxValidNumber, protowire.VarintType), 1)
+		}
 		r = r.Clone(r.Context())
-		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"usesOf"`), []byte(`"unused"`))))
+		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		return h.RoundTrip(r)
+	}
+}
+
+// slowToStore is the way to an agent that finds a host without the newest write, for some answers after each one.
+func slowToStore(h *host, name string, answers func() int) transport {
+	left := 0
+	return func(r *http.Request) (*http.Response, error) {
+		response, err := h.RoundTrip(r)
+		if callOf(r) == "KV.Put" {
+			left = answers()
+		}
+		if err != nil || callOf(r) != "KV.Rollout" || left == 0 {
+			return response, err
+		}
+		left--
+		body, err := io.ReadAll(response.Body)
+		answer := &apiv1.RolloutResponse{}
+		must(h.t, errors.Join(err, response.Body.Close(), proto.Unmarshal(body, answer)))
+		for _, one := range answer.GetHosts() {
+			if one.GetName() == name && one.GetStored() > 0 {
+				one.Stage, one.Stored = apiv1.Stage_STAGE_UNSPECIFIED, one.GetStored()-1
+			}
+		}
+		body, err = proto.Marshal(answer)
+		response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		response.Header.Del("Content-Length")
+		return response, err
 	}
 }
 

@@ -186,6 +186,55 @@ func TestG13_CanaryThatDiesOpensNothing(t *testing.T) {
 	})
 }
 
+// A question can overtake the write before it. That write may be a step, or the heartbeat of the driver.
+func TestG13_HostThatIsSlowToStore(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, host, hold string
+		writes, answers  int // from this write on, the host lacks each for so many answers
+		unseen           string
+	}{
+		{name: "heartbeats do not restart the hold", host: "web1", hold: "1m", answers: 1},
+		{name: "a step without a hold waits for it", host: "web2", hold: "0s", answers: 1},
+		{name: "the last line names one that never had its step", host: "web2", hold: "0s", writes: 2, answers: 1000, unseen: "web2"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withMixedFleet(t, slices.Concat(alike("lb", 1, lbConf), alike("web", 2, webConf)), "lb web", func(f *mixedFleet) {
+				writes := 0
+				way := slowToStore(f.depot, c.host, func() int {
+					writes++
+					if writes < c.writes {
+						return 0
+					}
+					return c.answers
+				})
+				r := <-f.depot.begin(way, append(rollOut(f.release("", ""), ""), "--hold", c.hold, "--step-timeout", "3m")...)
+				if r.code != cli.ExitOK || stepsOf(r) != "lb1 web1 | web2" {
+					f.t.Error(r)
+				}
+				f.wantUnseen(r, c.unseen)
+			})
+		})
+	}
+}
+
+// Earlier releases are asked about each file, and a host that is off must not delay each of these questions.
+func TestG13_ManyFilesWithEarlierHostsAndOneOff(t *testing.T) {
+	files := "lb web"
+	for i := range 120 {
+		files += fmt.Sprint(" more", i)
+	}
+	withMixedFleet(t, each(twoRoles(), asEarlier), files, func(f *mixedFleet) {
+		f.members["web3"].stop()
+		began := time.Now()
+		r := f.depot.run(append(rollOut(f.release("", ""), ""), "--hold", "0s")...)
+		if took := time.Since(began); stepsOf(r) != "lb1 web1 | web2" || took > 80*time.Second {
+			f.t.Errorf("after %s: %v", took, r)
+		}
+		f.wantUnseen(r, "web3")
+	})
+}
+
 func TestG13_RoleThatWasOffGetsACanary(t *testing.T) {
 	withMixedFleet(t, twoRoles(), "lb web", func(f *mixedFleet) {
 		webs := f.hosts[2:]
