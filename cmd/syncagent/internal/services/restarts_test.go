@@ -57,6 +57,19 @@ func (c cluster) awaitRestart(line string) {
 	})
 }
 
+// change puts a value, and waits until both hosts have loaded it. --wait would fail while a trial has stopped the service.
+func (c cluster) change(text string) {
+	c.t.Helper()
+	c.do("put", "/p0/common", text)
+	c.eventually(func() string {
+		if code, out := c.hosts[0].run("", "hosts", "/p0/common"); code != 0 {
+			return out
+		}
+		return ""
+	})
+	c.restarts()
+}
+
 func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 	testslow.Mark(t)
 	c := cluster{newFleet(t)}
@@ -82,8 +95,7 @@ func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 	// A change of the values waits until a refused file is undone.
 	c.do("services", "apply", c.file("refused", "exit 1;"))
 	c.awaitRestart("refused")
-	c.do("put", "/p0/common", "changed", "--wait", "all", "--for", "triggered")
-	c.restarts()
+	c.change("changed")
 
 	// Whichever host keeps the lock because its command fails gets the repair first.
 	for _, m := range c.hosts {
@@ -94,8 +106,7 @@ func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 		c.await("the command failed too", "hosts", "-o", "json")
 		c.do("services", "apply", c.file("repaired", ""), "--wait", "all")
 		must(t, os.Remove(broken))
-		c.do("put", "/p0/common", "repaired "+m.name, "--wait", "all", "--for", "triggered")
-		c.restarts()
+		c.change("repaired " + m.name)
 	}
 
 	// Without the entry, no host is registered.
