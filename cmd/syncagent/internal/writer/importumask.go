@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -24,12 +27,21 @@ func hasModeOfUmask(v *convert.Value, mode uint32) bool {
 	return fromFile && (mode == 0o666&^userfile.Umask() || mode == 0o777&^userfile.Umask())
 }
 
-// hasPrivateKey reports whether content has a key in PEM or a like format, which nobody should be advised to publish.
-func hasPrivateKey(content []byte) bool { return bytes.Contains(content, []byte("PRIVATE KEY")) }
+// The usual signs of a private key: in PEM, for age or in WireGuard's configuration, and in the names of formats that have no marker.
+var (
+	keyMarkers    = []string{"PRIVATE KEY", "AGE-SECRET-KEY-", "PrivateKey =", "PrivateKey="}
+	keyExtensions = []string{".key", ".p12", ".pfx", ".jks", ".ppk"}
+)
+
+// isPrivateKey reports whether a value looks like a private key, which nobody should be advised to publish.
+func isPrivateKey(path string, content []byte) bool {
+	isMarked := func(marker string) bool { return bytes.Contains(content, []byte(marker)) }
+	return slices.Contains(keyExtensions, strings.ToLower(filepath.Ext(path))) || slices.ContainsFunc(keyMarkers, isMarked)
+}
 
 // add notes a new value with a private mode. Content is nil if it is large.
 func (n *newlyPrivate) add(path string, v *convert.Value, mode uint32, content []byte) {
-	if !hasModeOfUmask(v, mode) || hasPrivateKey(content) {
+	if !hasModeOfUmask(v, mode) || isPrivateKey(path, content) {
 		return
 	}
 	n.named.add(fmt.Sprintf("%s (%04o)", path, mode))
