@@ -137,7 +137,7 @@ func (g *gater) hungUp(p peer.ID) {
 	invited := g.invited.Load() || guestsOf(g.replica.Rights()).Invited(g.me.public)
 	if !invited {
 		g.lines.warn(aboutHangUp, p, "peer hangs up at once, perhaps this host is not admitted yet",
-			"hint", "on a host with the admin key: syncagent acl admit 'identity "+cmp.Or(g.me.name, "NAME")+" "+g.me.public.String()+"'")
+			"hint", "with the admin key: syncagent acl admit 'identity "+cmp.Or(g.me.name, "NAME")+" "+g.me.public.String()+"'")
 	}
 }
 

@@ -21,7 +21,7 @@ var (
 	NoPolicy = define(Kind{
 		Code: "no-policy", Urgency: unusable,
 		Means: "this host has no policy yet: nothing can be read or written",
-		Hint: "on the host with the admin key: syncagent acl admit NAME; after a change of `admins`: syncagent acl log, then acl " +
+		Hint: "with the admin key: syncagent acl admit NAME; after a change of `admins`: syncagent acl log, then acl " +
 			"revert SERIAL --admin-key FILE",
 		ByCause: map[string]string{
 			cause.Unreached: "this host has to reach a member: check the agents and firewalls at the bootstrap addresses; syncagent doctor tries them",
@@ -31,14 +31,14 @@ var (
 		Code:   "no-member",
 		Means:  "the current policy does not allow this host to replicate",
 		Detail: "Possible causes: its key was revoked or retired, or the policy does not list it",
-		Hint: "if that is a mistake: syncagent acl admit NAME on the host with the admin key; if its key was revoked, join again with " +
+		Hint: "if that is a mistake: syncagent acl admit NAME, with the admin key; if its key was revoked, join again with " +
 			"a new identity (`--dir`)",
 		ByCause: map[string]string{
 			cause.Revoked: "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN " +
 				"--dir DIR)",
 			cause.Retired: "if that is a mistake, remove its `retired` line from the policy, and run syncagent acl apply FILE --drop; or set " +
 				"this host up again with a new key, and run syncagent acl admit NAME --replace",
-			cause.Unlisted: "if that is a mistake: syncagent acl admit NAME on the host with the admin key",
+			cause.Unlisted: "if that is a mistake: syncagent acl admit NAME, with the admin key",
 		},
 	})
 	BadPolicy = define(Kind{
@@ -88,7 +88,7 @@ var (
 	Invitation = define(Kind{
 		Code:  "invitation",
 		Means: "other hosts reject the invitation of this host; the message says why",
-		Hint: "do what the message says; or, on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent " +
+		Hint: "do what the message says; or admit this host with the admin key: syncagent acl admit NAME, as syncagent " +
 			"acl pending lists it; or make a new invitation: syncagent acl invite @GROUP --permanent --until 365d (without " +
 			"--permanent for hosts that come and go); put it into the shared file, or run syncagent join @FILE here, and restart the agent",
 	})

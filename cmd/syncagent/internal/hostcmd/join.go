@@ -133,7 +133,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 			WithHint("choose another directory for the new network with --dir, or move %s away first", before.data)
 	case t.Expired(time.Now()) && (before == nil || before.token != t.Text): // a host may always rejoin with its own token
 		return api.Errorf("bad_token", "the token expired at %s", t.Expires.UTC().Format(time.RFC3339)).
-			WithHint("`syncagent token` on the host with the admin key prints a new one; the clock of this host says %s", time.Now().UTC().Format(time.RFC3339))
+			WithHint("`syncagent token`, with the admin key, prints a new one; the clock of this host says %s", time.Now().UTC().Format(time.RFC3339))
 	}
 	cfg.Network = t.Network.String()
 	pinAdmins(&cfg, t.Admins)
@@ -169,7 +169,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 		env.Hint("name a host that runs an agent: syncagent join TOKEN%s --peer HOST:PORT", s.quotedFlag())
 	}
 	id := acl.Identity{Alias: cfg.Name, Key: record.KeyOf(key)}
-	files, admission := ", and in the same directory identity.key", "to admit this host, run on the host with the admin key: syncagent acl admit "+shell.Quote(id.String())
+	files, admission := ", and in the same directory identity.key", "to admit this host, run with the admin key: syncagent acl admit "+shell.Quote(id.String())
 	if before != nil && !other {
 		files = "; the existing files of this network stay"
 	}
