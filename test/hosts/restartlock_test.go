@@ -84,8 +84,10 @@ func TestRestartLock(t *testing.T) {
 	wantRestarts(r, "an edit of the services file", 3)
 
 	r.each(onEach(threeHosts, "cp /etc/etcd/tls/tls.crt before.crt"), r.run)
-	r.run("admin", `sh issue.sh; truncate -s 300 etcd/web3-*/tls.crt
-		syncagent rollout start /etcd --from etcd --steps web1,web2,web3 --hold 1s && exit 1 || test $? = 6`)
+	r.run("admin", "{ syncagent acl show; echo @etcd /etcd read; } >policy.txt; syncagent acl apply policy.txt")
+	r.host("web3").soon("syncagent ls /etcd | grep web1")
+	t.Log(r.run("admin", `sh issue.sh 2>/dev/null; truncate -s 300 etcd/web3-*/tls.crt
+		syncagent rollout start /etcd --from etcd --steps web1,web2,web3 --hold 1s && exit 1 || test $? = 6`))
 	r.each(onEach(threeHosts, "cmp before.crt /etc/etcd/tls/tls.crt"), func(name, script string) string { return r.host(name).soon(script) })
 	wantRestarts(r, "a failed rollout", 4)
 
