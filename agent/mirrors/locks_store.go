@@ -89,7 +89,7 @@ func (all *locks) read(prefix string, thorough bool) (v lockView, err error) {
 			h.registered, h.Doubt, h.Mark, h.Since = true, restartlock.Marked, mark.Path, mark.Version.HLC.Time()
 		}
 		if h.registered {
-			h.Name = rights.Alias(key)
+			h.Name, h.Denied = rights.Alias(key), restartlock.Lacks(rights, key, prefix)
 			v.others = append(v.others, lockHost{h.Host, key, path})
 		}
 	}

@@ -28,6 +28,7 @@ type Host struct {
 	Since       time.Time // of Value, or of the cause of Doubt
 	SilentSince time.Time
 	Mark        string // with Marked: the path of that value
+	Denied      bool   // see Lacks
 }
 
 // Doubt says why a host counts as down, whatever its Value.

@@ -11,7 +11,12 @@ import (
 func (b Blocker) Explain(prefix string) string {
 	h := b.Host
 	since := stamp(h.Since)
-	ifGone := "if it is gone for good: syncagent rm -r " + shell.Quote(HostPrefix(prefix, h.Name))
+	const ifGoneForGood = "if it is gone for good: "
+	remove := "syncagent rm -r " + shell.Quote(HostPrefix(prefix, h.Name))
+	ifGone := ifGoneForGood + remove
+	if h.Denied && h.Doubt != Void && h.Doubt != Marked {
+		return fmt.Sprintf("%s lacks the rules for it, and cannot remove its value from %s; give it the rules again, or %s", h.Name, since, ifGone)
+	}
 	remedy := "if that lasts, `syncagent status` there says why"
 	if h.Answer == nil {
 		remedy = "it does not answer; " + ifGone
@@ -34,8 +39,9 @@ func (b Blocker) Explain(prefix string) string {
 	switch h.Doubt {
 	case Marked:
 		return fmt.Sprintf("%s has blocked it since %s; to end that: syncagent rm %s", h.Name, since, shell.Quote(h.Mark))
-	case Void:
-		return fmt.Sprintf("the policy voids the value of %s from %s; give it the rules again, or %s", h.Name, since, ifGone)
+	case Void: // rm finds only values that are shown
+		put := "syncagent put " + shell.Quote(Path(prefix, h.Name)) + " " + Value{}.String()
+		return fmt.Sprintf("the policy voids the value of %s from %s; give it the rules again, or %s", h.Name, since, ifGoneForGood+put+" && "+remove)
 	default:
 		return fmt.Sprintf("%s has not written its value since that was overwritten at %s; start it, or %s", h.Name, since, ifGone)
 	}

@@ -304,6 +304,34 @@ func TestG17_VoidOrRestoredValueBlocks(t *testing.T) {
 	})
 }
 
+// A host that leaves its group loses the right to delete its value along with its mirror.
+func TestStatusNamesWhatRemovesAHostWithoutRules(t *testing.T) {
+	rules := regexp.MustCompile(`@c\s+/locks/db.*\n`)
+	for _, values := range []string{"--drop", "--keep"} {
+		t.Run(values, func(t *testing.T) {
+			withCluster(t, lockForm{bare: true}, func(c *cluster) {
+				policy := rules.ReplaceAllString(c.depot.run("acl", "show").stdout+"\n", "")
+				c.depot.run("acl", "apply", c.newFile("policy", policy), values)
+				c.configure(c.c, "mirrors")
+				c.depot.run("put", "/app/a/conf", "second")
+				c.wantRestarts()
+				remedy := "gone for good: "
+				if values == "--drop" {
+					remedy += "syncagent put /locks/db/c/lock idle && "
+					c.wantText(c.depot.try("rm", "-r", "-y", "/locks/db/c"), "nothing at or below")
+				}
+				c.wantText(c.a.try("status"), remedy+"syncagent rm -r /locks/db/c")
+				if values == "--drop" {
+					c.depot.run("put", "/locks/db/c/lock", "idle")
+					c.wantRestarts()
+				}
+				c.depot.run("rm", "-r", "-y", "/locks/db/c")
+				c.awaitLoaded("second", c.a)
+			})
+		})
+	}
+}
+
 func TestG17_PartitionStopsBothSides(t *testing.T) {
 	withCluster(t, lockForm{}, func(c *cluster) {
 		c.depot.run("put", "/locks/db/ci/pause", "x")
