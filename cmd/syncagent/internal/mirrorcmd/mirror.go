@@ -109,7 +109,7 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 		warnOfOwner(env, &f.settings, args[1])
 	}
 	if f.follows() || f.service != "" {
-		warnOfWaves(env, args[0], &f.settings.ChangeConfig)
+		warnOfWaves(env, args[0], f.stateDir, &f.settings.ChangeConfig)
 	}
 	return keepDirectory(ctx, env, args[0], args[1], f)
 }

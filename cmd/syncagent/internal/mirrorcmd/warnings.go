@@ -10,6 +10,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/lockadvice"
@@ -67,7 +68,10 @@ func warnOfServerWaves(env *cli.Env, waves []string) {
 }
 
 // warnOfWaves says so if the waves of a service or a running command have no effect at its prefix.
-func warnOfWaves(env *cli.Env, prefix string, settings *config.ChangeConfig) {
+func warnOfWaves(env *cli.Env, prefix, stateDir string, settings *config.ChangeConfig) {
+	if len(settings.Waves) > 0 && stateDir != "" {
+		prefix = services.WrittenPrefix(stateDir, prefix)
+	}
 	if warning := lockadvice.OfWaves(prefix, settings.Waves, settings.RestartLock); warning != "" {
 		env.Warn("%s", warning)
 	}
