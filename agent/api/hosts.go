@@ -48,7 +48,7 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 		if prefix != "" {
 			which = "the probe for " + prefix
 		}
-		lines = append(lines, "note: "+which+" fails after a forced step: `syncagent status` on that host shows more")
+		lines = append(lines, "note: "+which+" fails after a forced step or under a restart lock: `syncagent status` on that host shows more")
 	}
 	for _, w := range h.GetReport().GetLockWaits() {
 		if w.GetWhy() == "" { // it is not for this caller

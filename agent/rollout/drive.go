@@ -133,7 +133,7 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 		return failure("%w", err)
 	}
 	if len(s.Hosts)+len(more) == 0 {
-		why := "no connected host has a template, or a mirror in mode pull, that uses what changes"
+		why := "no connected host has a template, or a mirror in mode pull, that uses what changes, and may read all of " + s.Prefix
 		for _, h := range hosts {
 			if h.Why != "" {
 				why += "; " + h.Name + ": " + h.Why
