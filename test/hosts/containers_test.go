@@ -185,7 +185,7 @@ for name in old new; do openssl req -x509 -newkey ed25519 -nodes -subj /CN=local
 	}
 	setSecret("old.crt", "old.key")
 	r.recipe("Publish a Kubernetes Secret to hosts outside the cluster",
-		example{begins: "syncagent acl admit", on: "web1"},
+		example{begins: "syncagent acl admit", on: "web1", before: "web1: mkdir -p fleet; cp /etc/syncagent/ca.crt fleet/"},
 		example{begins: "apiVersion: batch", on: "web1", saveAs: "publish.yaml", with: map[string]string{"web1": address}},
 		example{begins: "syncagent mirror", on: "web1"},
 		example{begins: "kubectl -n certs apply", on: "web1", then: "web1: curl -fsS --cacert old.crt https://localhost"},
