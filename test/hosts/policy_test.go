@@ -29,7 +29,7 @@ func TestPolicy(t *testing.T) {
 			then: "web4: syncagent put /both/x one --wait web1",
 		},
 		example{
-			begins: "web1$ syncagent acl retire", before: "web2: " + lost,
+			begins: "admin$ syncagent acl retire", before: "web2: " + lost,
 			then: "web3: ! syncagent acl can web2 read /certs\nweb3: syncagent get /certs/late | grep yes",
 		},
 		example{
