@@ -40,7 +40,7 @@ func (b Blocker) Explain(prefix string) string {
 	case Marked:
 		return fmt.Sprintf("%s has blocked it since %s; to end that: syncagent rm %s", h.Name, since, shell.Quote(h.Mark))
 	case Void: // rm finds only values that are shown
-		put := "syncagent put " + shell.Quote(Path(prefix, h.Name)) + " " + Value{}.String()
+		put := "syncagent put " + shell.Quote(Path(prefix, h.Name)) + " " + shell.Quote(Value{}.String())
 		return fmt.Sprintf("the policy voids the value of %s from %s; give it the rules again, or %s", h.Name, since, ifGoneForGood+put+" && "+remove)
 	default:
 		return fmt.Sprintf("%s has not written its value since that was overwritten at %s; start it, or %s", h.Name, since, ifGone)
