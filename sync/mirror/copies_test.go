@@ -205,7 +205,7 @@ func TestSearchForCopiesSkipsForeignTrees(t *testing.T) {
 	b.plant("excluded/key")
 	b.plant("closed/file")
 	must(t, os.Chmod(b.path("closed"), 0))
-	defer os.Chmod(b.path("closed"), 0o700)
+	defer func() { must(t, os.Chmod(b.path("closed"), 0o700)) }()
 	must(t, os.Symlink(".", b.path("loop")))
 	found, err := b.mirror().Copies(func(path string) bool {
 		if strings.HasPrefix(path, "/p/excluded/") || strings.HasPrefix(path, "/p/loop/") {

@@ -34,6 +34,9 @@ func (tr *trial) files(name string) map[string]string {
 	_ = filepath.WalkDir(tr.file(name), func(file string, d fs.DirEntry, err error) error { // what is not there has no content
 		if err == nil && d.Type().IsRegular() {
 			content, err := os.ReadFile(file)
+			if errors.Is(err, fs.ErrNotExist) { // a running mirror has renamed its temporary file
+				return nil
+			}
 			must(tr.t, err)
 			files[strings.TrimPrefix(file, tr.file("")+"/")] = string(content)
 		}
