@@ -108,8 +108,8 @@ type storedHost struct {
 }
 
 func hostOf(snap *crdtstore.Snapshot, key record.PublicKey, path string) (h storedHost, err error) {
-	last, err := snap.LastWriteBy(key, path)
-	if err != nil || last.Version.IsZero() {
+	last, void, deletes, err := snap.LastWriteBy(key, path)
+	if err != nil || last.IsZero() {
 		return h, err
 	}
 	version, visible, err := snap.Shown(path)
@@ -117,8 +117,8 @@ func hostOf(snap *crdtstore.Snapshot, key record.PublicKey, path string) (h stor
 		return h, err
 	}
 	h.Version, h.Since = version, version.HLC.Time()
-	if last.Void && last.Version.Compare(version) > 0 {
-		h.registered, h.Doubt, h.Since = !last.Deletes, restartlock.Void, last.Version.HLC.Time()
+	if void && last.Compare(version) > 0 {
+		h.registered, h.Doubt, h.Since = !deletes, restartlock.Void, last.HLC.Time()
 		return h, nil
 	}
 	if !visible {

@@ -284,8 +284,8 @@ func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string
 			return nil, "", failure("%s: %s", h.Name, h.Why)
 		case h.Done:
 			names = append(names, h.Name)
-		case h.Waiting != "":
-			waits = h.Name + " is not done: " + h.Waiting
+		case h.waiting != "":
+			waits = h.Name + " is not done: " + h.waiting
 		default:
 			waits = cmp.Or(waits, h.Name+" is not done")
 		}
@@ -330,7 +330,7 @@ func (d *Steps) hosts(ctx context.Context, prefix string) (hosts []Host, ready b
 	ready = true
 	for _, h := range answers {
 		host := Host{ID: h.GetPeerId(), Name: h.GetName(), Why: h.GetError(), Known: h.GetStage() > 0}
-		host.Waiting, host.Blocks = h.GetWaiting(), h.GetActivity().GetFailingHolder()
+		host.waiting, host.blocks = h.GetWaiting(), h.GetActivity().GetFailingHolder()
 		host.Able = host.Known && host.Why == "" && !h.GetUnmirrored()
 		host.Done = host.Able && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED
 		ready = ready && (!host.Known && host.Why != "" || host.Why == "" && h.GetStored() == h.GetPaths())

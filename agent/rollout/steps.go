@@ -20,8 +20,8 @@ type Host struct {
 	Able     bool   // a mirror or template of it holds what changes, and nothing holds that up
 	Done     bool   // its files show the change, and its commands have succeeded
 	Why      string // what holds it up; empty: nothing known
-	Waiting  string // why it is not done, although nothing has failed; may be empty
-	Blocks   bool   // it holds a restart lock and fails, so no other host can load the change before it
+	waiting  string // why it is not done, although nothing has failed; may be empty
+	blocks   bool   // it holds a restart lock and fails, so no other host can load the change before it
 }
 
 // lags reports whether the host answers, but has yet to store a value that it was asked about.
@@ -58,8 +58,8 @@ func ParseSteps(words []string) (steps []string, err error) {
 
 // inOrder is the order in which numbered steps take hosts.
 func inOrder(a, b Host) int {
-	if a.Blocks != b.Blocks {
-		if a.Blocks {
+	if a.blocks != b.blocks {
+		if a.blocks {
 			return -1
 		}
 		return 1
