@@ -37,7 +37,7 @@ var (
 	_ fleet.Echoer      = ownNetwork{}
 	_ fleet.AddressBook = ownNetwork{}
 
-	_ fleet.ErasingMirrors = (*mirrors.Set)(nil)
+	_ fleet.FullMirrors = (*mirrors.Set)(nil)
 )
 
 func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) }

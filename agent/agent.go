@@ -206,7 +206,7 @@ func (r *running) open() error {
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
 		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report, Ask: r.node.Ask, Paused: r.node.Paused,
 		Connected: r.node.ConnectedPeers, Near: r.node.Near, Poll: a.options.Poll, Hearing: r.node, Relays: r.node, Dial: r.node.Dial,
-		Key: a.key, LastHeard: r.node.LastHeard,
+		Key: a.key,
 	})
 	if err != nil {
 		return err
@@ -462,7 +462,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 // responder answers other members, and describes this agent to the server.
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
-		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, Activity: r.mirrors.Activity,
+		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL,
 		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
 		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet, Joining: r.joining, NoPolicyHint: r.noPolicyHint}
 }

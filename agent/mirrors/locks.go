@@ -9,7 +9,6 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
@@ -396,10 +395,8 @@ func (s *Set) lockedMirrors() (all []lockedMirror) {
 	return all
 }
 
-var _ fleet.LockLeaver = (*Set)(nil)
-
-// LeaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
-func (s *Set) LeaveLocks(ctx context.Context) (stay func(), err error) {
+// leaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
+func (s *Set) leaveLocks(ctx context.Context) (stay func(), err error) {
 	all := s.waves.locks
 	count := func(n int) (prefixes []string) {
 		all.mu.Lock()

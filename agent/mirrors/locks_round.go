@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
@@ -298,10 +299,12 @@ func (all *locks) askAll(ctx context.Context, path string, hosts []lockHost) map
 	return byHost
 }
 
+var _ fleet.Absences = (*p2p.Node)(nil)
+
 // lastHeard returns since when a host is known to be silent, which it was at the latest at a time.
 func (all *locks) lastHeard(host record.PublicKey, latest time.Time) time.Time {
-	if all.o.LastHeard != nil {
-		if at := all.o.LastHeard()[host]; !at.IsZero() && at.Before(latest) {
+	if absences, ok := all.o.Hearing.(fleet.Absences); ok {
+		if at := absences.LastHeard()[host]; !at.IsZero() && at.Before(latest) {
 			return at
 		}
 	}

@@ -51,11 +51,9 @@ type Options struct {
 	Key       ed25519.PrivateKey // of this host; it signs passes
 
 	Relays  Relays  // for waves; nil: members are connected or off, and none is slow
-	Hearing Hearing // for templates; may be nil
+	Hearing Hearing // for templates, and the messages of restart locks; may be nil
 
 	Dial func(member record.PublicKey) (release func()) // for conflicts, see p2p.Node.Dial; may be nil
-
-	LastHeard func() map[record.PublicKey]time.Time // for the messages of restart locks, see p2p.Node.LastHeard; may be nil
 
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }

@@ -23,7 +23,6 @@ const reportRevision = 7
 func (s *state) message() *apiv1.ReportMirrorRequest {
 	now := time.Now()
 	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands, WaitingAside: waitingValues(s.aside)}
-	rest.LacksLock = s.lacksLock
 	rest.Unrendered = waitingValues(s.unrendered)
 	rest.CommandsMs, rest.ChangedMs = s.commandsTake.Milliseconds(), max(s.changed.UnixMilli(), 0)
 	for _, code := range slices.Sorted(maps.Keys(s.faults)) {

@@ -13,8 +13,8 @@ import (
 // A rollout needs a canary for each way in which its files are used. So it asks every host which of them its mirrors and templates use,
 // and how they try a change.
 
-// Uses asks a host, which may be this one, how it uses some paths. The result is nil if its release does not say.
-func (s *Set) Uses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error) {
+// askUses asks a host, which may be this one, how it uses some paths. The result is nil if its release does not say.
+func (s *Set) askUses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error) {
 	if host == s.o.Store.Self() {
 		return s.uses(paths, func(string) bool { return true })
 	}
@@ -39,7 +39,7 @@ func (s *Set) Uses(ctx context.Context, host record.PublicKey, paths []string) (
 	return all, nil
 }
 
-// uses answers Uses for the paths that the asker may read. It waits for services for a quarter of a second at most.
+// uses answers askUses for the paths that the asker may read. It waits for services for a quarter of a second at most.
 func (s *Set) uses(paths []string, mayRead func(path string) bool) (*apiv1.FileUses, error) {
 	stored, err := storedAt(s.o.Store, paths)
 	if err != nil {

@@ -14,12 +14,12 @@ import (
 // WhyWaiting asks a host, which may be this one, why its files wait for other hosts with some paths. It returns nothing if they do
 // not, or if the host does not say before ctx ends.
 func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string {
-	why, _ := s.Activity(ctx, host, of)
+	why, _ := s.askActivity(ctx, host, of)
 	return why
 }
 
-// Activity is WhyWaiting, and also returns what the host's mirrors do with the paths. An earlier release gives only the reason.
-func (s *Set) Activity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+// askActivity is WhyWaiting, and also returns what the host's mirrors do with the paths. An earlier release gives only the reason.
+func (s *Set) askActivity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity) {
 	q := &apiv1.WaveQuestion{}
 	for _, p := range of[:min(len(of), wavesPaths)] {
 		q.Why = append(q.Why, p.Path)
@@ -36,7 +36,7 @@ func (s *Set) Activity(ctx context.Context, host record.PublicKey, of []progress
 	return lineOf(report.GetWave().GetFault(), maxLockText), activity
 }
 
-// explain answers Activity. The reason and the output are those of the first mirror that has one.
+// explain answers askActivity. The reason and the output are those of the first mirror that has one.
 func explain(mirrors []state, paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !mayRead(path) })
 	activity := &apiv1.MirrorActivity{}

@@ -77,7 +77,8 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 
 // askAbout asks each host about the paths that about returns for it, if there are any.
 func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, atMost time.Duration, about func(*hostProgress) []progress.PathVersion) {
-	if q.own.Activity == nil {
+	ask := q.own.mirrorCalls().Activity
+	if ask == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, atMost)
@@ -85,7 +86,7 @@ func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, atMost ti
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		if paths := about(h); len(paths) > 0 {
-			all.Go(func() { h.waiting, h.activity = q.own.Activity(ctx, h.key, paths) })
+			all.Go(func() { h.waiting, h.activity = ask(ctx, h.key, paths) })
 		}
 	}
 	all.Wait()

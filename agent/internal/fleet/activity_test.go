@@ -39,9 +39,9 @@ func TestG7_SharedOutputIsForWritersThatReadTheWholeMirror(t *testing.T) {
 
 func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	var asked atomic.Int64
-	q := &Querier{own: Responder{Activity: func(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+	q := &Querier{own: Responder{WhyWaiting: func(context.Context, record.PublicKey, []progress.PathVersion) string {
 		asked.Add(1)
-		return "", &apiv1.MirrorActivity{}
+		return "a reason"
 	}}}
 	fleetAt := func(stage progress.Stage, fault string) (hosts []*hostProgress) {
 		for range 3 * maxExplained {
@@ -61,7 +61,7 @@ func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	canary := fleetAt(progress.StageStored, "mirror m: the check refused it")[:1]
 	held := fleetAt(progress.StageStored, "mirror m: "+progress.HeldBack+"web1 stopped it")
 	q.askActivity(t.Context(), slices.Concat(held, canary), progress.StageTriggered, false)
-	if n := asked.Load(); n != maxExplained || canary[0].activity == nil {
-		t.Errorf("%d questions after a failure, and the canary has said %v", n, canary[0].activity)
+	if n := asked.Load(); n != maxExplained || canary[0].waiting == "" {
+		t.Errorf("%d questions after a failure, and the canary has said %q", n, canary[0].waiting)
 	}
 }

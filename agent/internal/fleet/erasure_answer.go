@@ -33,12 +33,6 @@ var (
 	_ slotTagger   = (*crdtstore.Snapshot)(nil)
 )
 
-// ErasingMirrors is a part of Mirrors without which a host confirms no erasure. Mirrors is released, and cannot gain methods.
-type ErasingMirrors interface {
-	// ErasingBelow returns what the mirrors still have of the versions that the items end. Dirs is that of the question.
-	ErasingBelow(ctx context.Context, items []erasure.Item, dirs []record.Tag) []erasure.Obstacle
-}
-
 const (
 	// erasureTime is how long a host on a LAN has for its answer. It may wait two seconds for its services.
 	erasureTime = 5 * time.Second
@@ -128,8 +122,8 @@ func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1
 		return nil, false, err
 	}
 	store, storeErases := o.Store.(erasingStore)
-	mirrors, mirrorsErase := o.Mirrors.(ErasingMirrors)
-	if !storeErases || !mirrorsErase {
+	inMirrors := o.mirrorCalls().Erasing
+	if !storeErases || inMirrors == nil {
 		return []erasure.Obstacle{{Reason: erasure.EarlierRelease}}, false, nil
 	}
 	ordered := store.Erasures()
@@ -147,7 +141,7 @@ func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1
 		obstacles = append(obstacles, erasure.Obstacle{Reason: erasure.Behind})
 	}
 	if len(open) > 0 {
-		obstacles = append(obstacles, mirrors.ErasingBelow(ctx, open, q.dirs)...)
+		obstacles = append(obstacles, inMirrors(ctx, open, q.dirs)...)
 	}
 	return obstacles, showsSingle, nil
 }

@@ -76,15 +76,9 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	return connect.NewResponse(out), nil
 }
 
-// LockLeaver is Mirrors that take part in restart locks.
-type LockLeaver interface {
-	// LeaveLocks takes this host out of them until stay is called, which it returns even with an error.
-	LeaveLocks(ctx context.Context) (stay func(), err error)
-}
-
 func (o Responder) leaveLocks(ctx context.Context) (stay func(), err error) {
-	if locks, ok := o.Mirrors.(LockLeaver); ok {
-		return locks.LeaveLocks(ctx)
+	if leave := o.mirrorCalls().LeaveLocks; leave != nil {
+		return leave(ctx)
 	}
 	return func() {}, nil
 }

@@ -34,8 +34,8 @@ type Responder struct {
 	Departure *Departure
 	Alias     func() string // the name by which the policy knows an invited host, empty for others; may be nil
 
-	// Activity asks a host why its files wait for other hosts, and what else its mirrors do, see mirrors.Set. It may be nil.
-	Activity func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (string, *apiv1.MirrorActivity)
+	// WhyWaiting asks a host why its files wait for other hosts, unless Mirrors is a mirrors.Set. It may be nil.
+	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
 	SayLeft func(ctx context.Context)
 	// Unmet reports whether this host has yet to learn who else is in its network. It may be nil.

@@ -16,12 +16,6 @@ import (
 	"syncagent/internal/progress"
 )
 
-// UseFinder is implemented by Mirrors that can find out how hosts use paths. Mirrors is released, and cannot gain methods.
-type UseFinder interface {
-	// Uses asks a host, which may be this one. The result is nil if its release does not say.
-	Uses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error)
-}
-
 // uses serves a RolloutRequest with uses_of. The paths need not exist.
 func (q *Querier) uses(ctx context.Context, paths []string, timeout time.Duration) (*connect.Response[apiv1.RolloutResponse], error) {
 	placed, err := q.readablePaths(access.CallerOf(ctx), paths)
@@ -72,8 +66,8 @@ func (q *Querier) readablePaths(c *access.Caller, paths []string) (placed []prog
 
 // askUses asks a host about the paths that it may read. The others are sent empty, so that all keep their places.
 func (q *Querier) askUses(ctx context.Context, h *hostProgress, paths []string) (*apiv1.FileUses, error) {
-	finder, ok := q.own.Mirrors.(UseFinder)
-	if !ok {
+	ask := q.own.mirrorCalls().Uses
+	if ask == nil {
 		return nil, nil
 	}
 	rights, readable := q.values.Store.Policy(), make([]string, len(paths))
@@ -82,5 +76,5 @@ func (q *Querier) askUses(ctx context.Context, h *hostProgress, paths []string) 
 			readable[i] = path
 		}
 	}
-	return finder.Uses(ctx, h.key, readable)
+	return ask(ctx, h.key, readable)
 }
