@@ -336,19 +336,6 @@ func (j *Journal) Base(path string) (plan.Base, bool) {
 	return b, ok
 }
 
-// Undos returns the bases of paths, to be recorded before a change that may be rolled back.
-func (j *Journal) Undos(paths []string) []Undo {
-	trial := make([]Undo, len(paths))
-	for n, path := range paths {
-		trial[n].Path = path
-		if b, ok := j.Base(path); ok {
-			old := NewFile(path, "", b)
-			trial[n].Old = &old
-		}
-	}
-	return trial
-}
-
 // LearnMode adds the mode to the base of a file, in memory. Earlier releases did not record it.
 func (j *Journal) LearnMode(path string, mode fs.FileMode) {
 	j.mu.Lock()
@@ -395,17 +382,6 @@ func (j *Journal) MadeDir(path string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.state.dirs[path]
-}
-
-// Due returns a copy of the changes that triggers have not seen, by trigger and path.
-func (j *Journal) Due() map[string]map[string]Mark {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	due := make(map[string]map[string]Mark, len(j.state.due))
-	for t, paths := range j.state.due {
-		due[t] = maps.Clone(paths)
-	}
-	return due
 }
 
 // Removed reports whether the journal's file was removed, which counts as a reset.

@@ -190,3 +190,9 @@ func (f File) Base() (b plan.Base, err error) {
 	}
 	return b, nil
 }
+
+// Blind says that a release up to 0.7.0 has put files in place that their check could not see. The zero value means that it has not.
+type Blind struct {
+	Check string `json:"check,omitempty"` // digest of its settings
+	Why   string `json:"why,omitempty"`
+}

@@ -45,12 +45,6 @@ type Summary struct {
 // Unfinished reports whether there is a change that the next start finishes, or rolls back.
 func (s Summary) Unfinished() bool { return s.Swap != nil || len(s.Undo) > 0 }
 
-// Mark is a change that a trigger has not seen.
-type Mark struct {
-	Seq   uint64
-	Write string
-}
-
 func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
@@ -61,13 +55,7 @@ func newState() *state {
 // apply adds a line. It changes nothing if the line is bad.
 func (l *state) apply(n Record) error {
 	bases := make(map[string]plan.Base, len(n.Staged)+len(n.Base))
-	var old []File
-	for _, f := range n.Undo {
-		if f.Old != nil {
-			old = append(old, *f.Old)
-		}
-	}
-	for _, files := range [3][]File{n.Staged, n.Base, old} {
+	for _, files := range [3][]File{n.Staged, n.Base, oldFiles(n.Undo)} {
 		for _, f := range files {
 			b, err := f.Base()
 			if err != nil {
@@ -127,7 +115,24 @@ func (l *state) apply(n Record) error {
 	if n.Ran != nil {
 		l.seen(*n.Ran)
 	}
-	l.applyDuties(n, good)
+	if n.Refused != nil {
+		l.absent = n.Refused.withVerdict()
+	}
+	if n.Stop != nil {
+		l.stop = *n.Stop
+	}
+	if n.Blind != nil {
+		l.Blind = *n.Blind
+	}
+	if n.Fill != nil {
+		l.Fill = *n.Fill
+		clear(l.good)
+	}
+	maps.Copy(l.good, good)
+	maps.Copy(l.gaveUp, n.GaveUp)
+	if n.Decided || n.Ran != nil {
+		l.promoteAll()
+	}
 	l.applyVerdicts(n)
 	return nil
 }
@@ -194,31 +199,6 @@ func (l *state) hold(paths []string, held bool) {
 	}
 }
 
-func (l *state) mark(trigger, path string, m Mark) {
-	if l.due[trigger] == nil {
-		l.due[trigger] = map[string]Mark{}
-	}
-	l.due[trigger][path] = m
-}
-
-// seen removes the marks of the changes that a run has seen.
-func (l *state) seen(r Ran) {
-	paths := map[string]string{}
-	for p, m := range l.due[r.Trigger] {
-		if m.Seq <= r.Seq {
-			paths[p] = m.Write
-			delete(l.due[r.Trigger], p)
-		}
-	}
-	if len(l.due[r.Trigger]) == 0 {
-		delete(l.due, r.Trigger)
-	}
-	delete(l.gaveUp, r.Trigger)
-	if r.Failed != "" {
-		l.gaveUp[r.Trigger] = Failure{r.Failed, paths}
-	}
-}
-
 // writeLines writes the shortest journal that sums up to the state.
 func writeLines(w io.Writer, l *state) (size int64, err error) {
 	out := bufio.NewWriterSize(w, 1<<16)
@@ -263,7 +243,27 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	if len(l.Undo) > 0 {
 		add(Record{Undo: l.Undo, Live: l.UndoLive})
 	}
-	l.writeDuties(add)
+	if l.absent != (absent{}) {
+		add(Record{Refused: &l.absent})
+	}
+	if l.stop.On {
+		add(Record{Stop: &l.stop})
+	}
+	if l.Blind != (Blind{}) {
+		add(Record{Blind: &l.Blind})
+	}
+	if l.Fill != Filled {
+		add(Record{Fill: &l.Fill})
+	}
+	if len(l.rollouts) > 0 {
+		add(rolloutsRecord(l.rollouts))
+	}
+	if len(l.gaveUp) > 0 {
+		add(Record{GaveUp: l.gaveUp})
+	}
+	for path, g := range l.good {
+		add(Record{Good: []goodFile{{path, g.Version.String(), g.MadeOf}}})
+	}
 	l.writeVerdicts(add)
 	return size, errors.Join(err, out.Flush())
 }
