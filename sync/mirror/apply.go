@@ -100,8 +100,8 @@ func (a *applier) endStep(err error) error {
 	}
 	end.InTurn = a.stepper.InTurn() && !end.Undone
 	end.Incomplete = err != nil || a.todo.outdatedWrites() > 0 || a.stepper.Incomplete()
-	if t, ok := a.src.(Templated); ok {
-		end.Template = t.TemplateDigest()
+	if a.kind.templated != nil {
+		end.Template = a.kind.templated.TemplateDigest()
 	}
 	if failed := a.j.EndStep(end); err == nil {
 		return failed

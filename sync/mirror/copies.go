@@ -24,12 +24,6 @@ import (
 // Copies only looks. It runs beside the mirror, and follows the way of a version so that it cannot miss one that moves on: first what is
 // being staged, then the journal, then the root, then the state directory.
 
-// copyKeeper is a Composer that knows which values its texts and its own files have. Package template describes the methods.
-type copyKeeper interface {
-	FollowTexts(texts func() ([]GoodText, bool))
-	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
-}
-
 // fileVersion is a version of a file, by its relative path.
 type fileVersion struct {
 	path string
@@ -100,19 +94,15 @@ func (m *Mirror) CopiesBelow(wanted, above func(path string) bool) (erasure.Copi
 	s.isUnmanaged = func(rel string) bool {
 		return m.filter.Takes(rel) && m.withUnmanaged(j, rel, Progress{}).Unmanaged && m.hasFile(j, rel) // it may have been removed just now
 	}
-	text, renders := m.src.(copyKeeper)
-	if renders {
+	if m.kind.renderer != nil {
 		s.concerns = func(rel string) bool { return rel == m.o.File }
-	}
-	files := s.versions(staged)
-	if renders {
 		var texts []GoodText
-		for _, f := range files {
+		for _, f := range s.versions(staged) {
 			texts = append(texts, GoodText(f.Good))
 		}
-		s.found = text.Copies(texts, wanted)
+		s.found = m.kind.renderer.Copies(texts, wanted)
 	} else {
-		s.addUses(files)
+		s.addUses(s.versions(staged))
 	}
 	s.now = j.Summary()
 	if err := errors.Join(s.inRoot(disk), s.inState(statedir.Of(disk, m.journalPath))); err != nil {

@@ -26,7 +26,7 @@ type denial struct {
 // takesForEmpty reports whether the session continues after a list has failed. A single run, a mirror without files and new settings
 // must fail.
 func (s *session) takesForEmpty(err error) bool {
-	_, composed := s.src.(Composer) // it reads its values by the same rule
+	composed := s.kind.composer != nil // it reads its values by the same rule
 	hasFiles := s.j.FileCount() > 0 && s.j.Summary().Header.Prefix == s.o.Prefix && s.o.Mode != ModePush
 	return errors.Is(err, ErrDenied) && hasFiles && !composed && !s.once && !s.settings.undecided()
 }
@@ -58,19 +58,15 @@ func (s *session) watch(ctx context.Context, cursor string) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// withdrawing is a Composer that knows when its file has values that the host may no longer read, and it has no text without them.
-type withdrawing interface{ NeedsWithdrawn() bool }
-
-// holdUncomposable holds the removal of such a file, or removes it if somebody has confirmed that. No command can refuse it: there is
-// nothing else that could take the values off the disk.
+// holdUncomposable holds the removal of a file that cannot be rendered without values that the host may no longer read, or removes it
+// if somebody has confirmed that. No command can refuse it: nothing else could take the values off the disk.
 func (s *session) holdUncomposable(confirmed layout.Set) error {
-	source, can := s.src.(withdrawing)
-	if !can {
+	if s.kind.renderer == nil {
 		return nil
 	}
 	i := plan.Item{Path: s.o.File}
 	i.Base, i.HasBase = s.j.Base(i.Path)
-	stuck, agreed := i.HasBase && source.NeedsWithdrawn(), confirmed[i.Path]
+	stuck, agreed := i.HasBase && s.kind.renderer.NeedsWithdrawn(), confirmed[i.Path]
 	s.board.endConfirmations(confirmed, func(string) bool { return false }) // it must not count for a later text
 	delete(confirmed, i.Path)
 	s.todo.noteUncomposable("")

@@ -42,6 +42,7 @@ type HaltError = rootdir.HaltError
 // Mirror keeps one directory. Run and Once must not run at the same time; Status may be called at any time.
 type Mirror struct {
 	src         Source
+	kind        sourceKind
 	sink        Sink // the same; nil in ModePull
 	disk        fsys.FS
 	o           Options

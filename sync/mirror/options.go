@@ -128,7 +128,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: max_delete is negative", o.Dir)
 	}
 	m := &Mirror{
-		src: src, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
+		src: src, kind: kindOf(src), o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
 		runState: runState{
 			verified: map[string]plan.Fingerprint{}, tooLarge: map[string]refusedFile{},
 		},
@@ -169,13 +169,13 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
 	m.ids.Store(&owner)
-	if text, renders := m.src.(copyKeeper); renders {
-		text.FollowTexts(m.texts)
+	if m.kind.renderer != nil {
+		m.kind.renderer.FollowTexts(m.texts)
 	}
-	if c := m.composer(); c != nil && m.o.canHoldBack() {
-		c.TrackValues()
-		if f, follows := c.(LastGoodFollower); follows {
-			f.FollowLastGood(m.goodText)
+	if m.kind.composer != nil && m.o.canHoldBack() {
+		m.kind.composer.TrackValues()
+		if m.kind.follower != nil {
+			m.kind.follower.FollowLastGood(m.goodText)
 		}
 	}
 	return m, nil

@@ -30,20 +30,12 @@ const (
 
 var errKeepsVoid = errors.New(KeepsVoid)
 
-// expirer is a Composer that can drop values from its file without its store. Package template describes the methods.
-type expirer interface {
-	Placed(text record.Version)
-	Expired(by time.Time) map[string]time.Time
-	WithoutExpired(ctx context.Context, expired map[string]time.Time) (File, error)
-	IsBlind() bool
-}
-
 // outage knows since when the source is away, and what has expired. It outlasts the sessions, and is safe for concurrent use.
 type outage struct {
 	o      *Options
 	j      *journal.Journal
 	leases *lease.Book // of the files; a template has its own
-	text   expirer     // nil: the source is no template
+	text   renderer    // nil: the source is no template
 
 	mu    sync.Mutex
 	heard time.Time // when the source last answered, or the mirror started
@@ -53,8 +45,7 @@ type outage struct {
 }
 
 func (m *Mirror) newOutage(j *journal.Journal) *outage {
-	out := &outage{o: &m.o, j: j, heard: time.Now()}
-	out.text, _ = m.src.(expirer)
+	out := &outage{o: &m.o, j: j, text: m.kind.renderer, heard: time.Now()}
 	state := m.state()
 	out.leases = lease.NewBook(lease.Options{Name: state.Path(state.Name("")), Log: m.o.Log, InUse: func(path string, v record.Version) bool {
 		b, _ := j.Base(m.o.relative(path))

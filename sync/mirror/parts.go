@@ -29,6 +29,7 @@ type site struct {
 	guarded bool // a change can wait or be refused
 
 	src     Source
+	kind    sourceKind
 	denial  *denial
 	desired *desired.State
 	disk    fsys.FS
@@ -48,7 +49,7 @@ func (at *site) waves() bool { return len(at.o.Waves) > 0 && !at.once }
 func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	o := &m.o
 	at := site{
-		o: o, filter: m.filter, once: use != forRun, src: m.src, denial: &denial{}, desired: desired.New(o.Prefix, m.filter),
+		o: o, filter: m.filter, once: use != forRun, src: m.src, kind: m.kind, denial: &denial{}, desired: desired.New(o.Prefix, m.filter),
 		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work,
 	}
 	if use != forPreview {

@@ -28,11 +28,6 @@ type formerMode struct {
 	Until time.Time   `json:"until"`
 }
 
-// privateExplainer is a Source whose one file has several inputs.
-type privateExplainer interface {
-	PrivateCause() private.Cause
-}
-
 // wantsPrivate reports whether the settings ask for private files.
 func (l *ledger) wantsPrivate() bool {
 	if l.o.renders() {
@@ -125,8 +120,8 @@ func (l *ledger) privateChange(path string) (c private.Change, lasts bool) {
 		return c, false
 	}
 	c.To = info.Mode().Perm()
-	if template, ok := l.src.(privateExplainer); ok {
-		c.Cause, c.Rendered = template.PrivateCause(), true
+	if l.kind.renderer != nil {
+		c.Cause, c.Rendered = l.kind.renderer.PrivateCause(), true
 	}
 	return c, private.Is(c.To)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
+	"syncagent/internal/private"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -177,6 +179,35 @@ type LastGoodFollower interface {
 	FollowLastGood(lastGood func() GoodText)
 }
 
+// renderer has the other methods of a template.Source that a mirror uses. That package describes them.
+type renderer interface {
+	FollowTexts(texts func() ([]GoodText, bool))
+	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
+	LastValues() Values
+	NeedsWithdrawn() bool
+	PrivateCause() private.Cause
+	Placed(text record.Version)
+	Expired(by time.Time) map[string]time.Time
+	WithoutExpired(ctx context.Context, expired map[string]time.Time) (File, error)
+	IsBlind() bool
+}
+
+// sourceKind has no field set for plain values, and all for a template. Other programs may implement each exported interface alone.
+type sourceKind struct {
+	composer  Composer
+	follower  LastGoodFollower
+	templated Templated
+	renderer  renderer
+}
+
+func kindOf(src Source) (k sourceKind) {
+	k.composer, _ = src.(Composer)
+	k.follower, _ = src.(LastGoodFollower)
+	k.templated, _ = src.(Templated)
+	k.renderer, _ = src.(renderer)
+	return k
+}
+
 // GoodText is a state of a composed file, with the fields of its File. Only that of TextInPlace may still be on trial. The zero value is none.
 type GoodText struct {
 	Version record.Version
@@ -206,12 +237,6 @@ func (m *Mirror) TextInPlace() GoodText {
 	}
 	b, _ := j.Base(m.o.File)
 	return GoodText{Version: b.Version, MadeOf: b.MadeOf}
-}
-
-// composer returns the source as a Composer; nil if it is none.
-func (m *Mirror) composer() Composer {
-	c, _ := m.src.(Composer)
-	return c
 }
 
 // Values are the versions that a file is made of, by path; a zero version says that the path had no value. Get also knows the prefixes

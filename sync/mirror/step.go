@@ -27,8 +27,8 @@ func newStepper(at site, gate *step.Gate, dir step.Directory) *step.Stepper {
 	if at.lock != nil {
 		stepping.MayRun = at.lock.mayRun
 	}
-	if c, ok := at.src.(Composer); ok {
-		stepping.Composer = composition{at, c}
+	if at.kind.composer != nil {
+		stepping.Composer = composition{at, at.kind.composer}
 	}
 	return step.New(stepping)
 }

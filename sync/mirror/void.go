@@ -15,32 +15,28 @@ import (
 // KeepsVoid is in the error of a mirror with Status.KeepsVoid.
 const KeepsVoid = "the file still has an expired or revoked value"
 
-// remembering is a Composer that knows the values of its last text even without TrackValues.
-type remembering interface{ LastValues() Values }
-
 // describeVoid names the expired and revoked values in a composed file that is stuck at an earlier text; empty: there are none.
 func (s *session) describeVoid(ctx context.Context) (string, error) {
 	if void := s.outage.keptVoid(); void != nil && s.outage.isBlind() {
 		return void.Error(), nil
 	}
-	c, composed := s.src.(Composer)
 	b, based := s.j.Base(s.o.File)
 	next := s.desired.Files[s.o.File]
 	_, failing := s.todo.failure(s.o.File)
 	stuck := failing || s.stepper.Standing().Pending.Decision.Held
-	if !composed || !based || !stuck || b.Version == next.Version {
+	if s.kind.composer == nil || !based || !stuck || b.Version == next.Version {
 		return "", nil
 	}
 	had, now := step.ParseValues(b.MadeOf), step.ParseValues(next.MadeOf)
-	if r, ok := c.(remembering); ok && next.MadeOf == "" {
-		had = maps.Clone(r.LastValues())
+	if s.kind.renderer != nil && next.MadeOf == "" { // it knows its values even without TrackValues
+		had = maps.Clone(s.kind.renderer.LastValues())
 	}
 	gone := had.Shown()
 	maps.DeleteFunc(gone, func(path string, v record.Version) bool { return now[path] == v })
 	if len(gone) == 0 {
 		return "", nil
 	}
-	causes, err := c.Explain(ctx, gone)
+	causes, err := s.kind.composer.Explain(ctx, gone)
 	if err != nil {
 		return "", fmt.Errorf("ask why values have changed: %w", err)
 	}
@@ -54,7 +50,7 @@ func (s *session) describeVoid(ctx context.Context) (string, error) {
 	if len(void) == 0 {
 		return "", nil
 	}
-	without, ok, err := c.Compose(ctx, had)
+	without, ok, err := s.kind.composer.Compose(ctx, had)
 	switch {
 	case err != nil:
 		return "", err

@@ -125,7 +125,7 @@ func (m *Mirror) WithAside(path string, p Progress) Progress {
 		p.Fault, p.Kind = HeldBack+"another host has stopped it", progress.FaultHeld
 	case a.Refusal.Why != "":
 		p.Fault, p.Next = a.Refusal.Why, a.Refusal.Verdict()
-	case m.composer() != nil:
+	case m.kind.composer != nil:
 		p.Fault = ""
 	}
 	return p
@@ -142,7 +142,7 @@ func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 	if !m.knowsLastGood() {
 		return nil, false
 	}
-	if m.composer() != nil {
+	if m.kind.composer != nil {
 		g := m.goodText()
 		return g.Values().Shown(), g.MadeOf != ""
 	}
