@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
@@ -43,9 +42,6 @@ func (c *checker) mayTakeBack() bool { return c.o.rollsBack() || c.fellBack }
 
 // stepEnded lets the next step ask for a view again. Many hosts can show a changed file, but not a new one.
 func (c *checker) stepEnded() { c.fellBack = false }
-
-// nextLiveRetry returns when the next refused change may be checked in place again; zero: none waits for that.
-func (c *checker) nextLiveRetry() time.Time { return c.commands.liveRefusals.nextEnd() }
 
 // checkStaged checks a change before anything of it is visible. If that fails, the step is refused. Errors include errCheckInPlace.
 func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) error {

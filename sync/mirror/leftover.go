@@ -40,7 +40,7 @@ func (d StateDir) Leftover() (left Leftover, err error) {
 		if len(files) > 0 {
 			slices.Sort(files)
 			left = Leftover{Prefix: now.Header.Prefix, Target: filepath.Join(root.Dir, root.File), Files: files}
-			left.Rendered = root.File != "" && !marker.Value && marker.OnlyFile() == ""
+			left.Rendered = root.File != "" && !marker.Value && marker.OnlyFile() == "" // one file, and neither form of Single
 			text, _ := j.Base(root.File)
 			left.Values = slices.Sorted(maps.Keys(step.ParseValues(text.MadeOf).Shown()))
 		}
