@@ -64,7 +64,8 @@
 //
 // # Waves
 //
-// The files are named waves_*.go, and the gate is in waves.go. waves_change.go lists the values of a change, and waves_look.go decides about it.
+// The files are named waves_*.go, and the gate is in waves.go.
+// waves_change.go lists the values of a change, and waves_look.go decides about it.
 //
 //	the host that waits    store finds what must wait, roster whom to ask, question and ask put the question, and network carries it.
 //	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
