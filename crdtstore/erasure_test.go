@@ -733,3 +733,43 @@ func TestOrdersCostPutsAndIdleTurnsNothing(t *testing.T) {
 		t.Errorf("%d rows read and %d commits, and before %d and %d", r, c, read, commits)
 	}
 }
+
+// A scan that goes against the direction of the cursor needs a seek, whose cost grows with the store.
+func TestErasureLoadsItsPathsInDescendingOrder(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	s := n.openByHand("a")
+	do := func(fn func(*apply.Turn) error) error {
+		task := apply.NewTask(fn)
+		s.loop.Add(task)
+		return errors.Join(s.loop.CatchUp(), <-task.Done)
+	}
+	policy, _ := s.checkPolicy(n.openPolicy())
+	s.loop.Add(apply.PolicyTask(policy))
+	const paths = 50
+	floors := make([]erasure.Item, paths)
+	for i := range 2 * paths {
+		path := fmt.Sprint("/erased/", i/2)
+		req, _ := s.loop.NewWrite([]Op{{Path: path, Value: []byte{byte(i)}}})
+		s.loop.Add(req)
+		if err := s.loop.CatchUp(); err != nil {
+			t.Fatal(err)
+		}
+		floors[i/2] = n.floor(path, (<-req.Done).Version)
+	}
+	last, seeks := "", 0
+	s.kv.(*memKV).onScan = func(prefix, _ []byte) {
+		if prefix[0] != 's' {
+			return
+		}
+		if string(prefix) > last {
+			seeks++
+		}
+		last = string(prefix)
+	}
+	err := do(func(t *apply.Turn) error { return t.PublishOrder(n.order(n.admin, floors...)) })
+	err = errors.Join(err, s.eraseRound(t.Context(), do))
+	if err != nil || seeks == 0 || seeks > paths/5 {
+		t.Errorf("%d seeks for %d paths, %v", seeks, paths, err)
+	}
+}

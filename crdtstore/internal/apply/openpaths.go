@@ -46,12 +46,12 @@ func (o *OpenPaths) Get(path record.Tag) (OpenPath, bool) {
 	return p, open
 }
 
-// Keys returns the open paths in the order of their rows.
+// Keys returns the open paths in descending order, in which a turn loads them fastest.
 func (o *OpenPaths) Keys() []record.Tag {
 	o.mu.Lock()
 	keys := slices.Collect(maps.Keys(o.paths))
 	o.mu.Unlock()
-	slices.SortFunc(keys, func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortFunc(keys, func(a, b record.Tag) int { return bytes.Compare(b[:], a[:]) })
 	return keys
 }
 

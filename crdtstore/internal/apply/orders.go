@@ -133,7 +133,7 @@ func (t *Turn) publishErasures() {
 	l := t.loop
 	l.Open.update(t.looked)
 	var paths []record.Tag
-	for _, i := range t.accepted {
+	for _, i := range slices.Backward(t.accepted) { // descending, see Turn.path
 		if !l.known.isNew(i.Path) {
 			paths = append(paths, i.Path)
 			l.Wants.LookAgain(missing.Look{Path: i.Path}) // ends the wants, and the waits of writes
@@ -189,7 +189,7 @@ func (t *Turn) mayOrder(author record.PublicKey, items []erasure.Item) error {
 // endsShown returns a version that a path shows and that the items would take away, or zero.
 func (t *Turn) endsShown(items []erasure.Item) (none record.Version, err error) {
 	set, rules := erasure.NewSet(items), t.rules()
-	for _, i := range items {
+	for _, i := range slices.Backward(items) { // descending, see Turn.path
 		p, err := t.path(i.Path, false)
 		if err != nil {
 			return none, err

@@ -45,7 +45,8 @@ func (w *extent) enough(most int) bool {
 	return w.held && (w.slots >= most || w.slots >= most/4 && !w.several)
 }
 
-// path loads the slots of a path: its window, or all of them if whole is set.
+// path loads the slots of a path: its window, or all of them if whole is set. It scans downwards, so load many paths in descending
+// order of their keys. Otherwise each one needs a seek, whose cost grows with the store.
 func (t *Turn) path(key record.Tag, whole bool) (*pathState, error) {
 	p := t.paths[key]
 	if p != nil && (p.whole || !whole) {
