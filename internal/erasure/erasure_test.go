@@ -147,3 +147,18 @@ func TestSetEndsOnlyWhatItNames(t *testing.T) {
 		}
 	}
 }
+
+func TestSetCopiesOnlyTheShardsThatChange(t *testing.T) {
+	var items []Item
+	for first := range 256 {
+		items = append(items, Item{record.Tag{byte(first)}, at(5), Below})
+	}
+	before := NewSet(items[1:])
+	var after *Set
+	if allocs := testing.AllocsPerRun(10, func() { after = before.With(items[:1]) }); allocs >= shardCount {
+		t.Errorf("%v allocations for one item", allocs)
+	}
+	if !slices.Equal(after.Items(), items) || !slices.Equal(before.Items(), items[1:]) {
+		t.Errorf("the new set has %d items, and the old one %d", len(after.Items()), len(before.Items()))
+	}
+}

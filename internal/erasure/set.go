@@ -9,8 +9,14 @@ import (
 
 // Set is what some items say together, in whatever order they came. It never changes, and is safe for concurrent use. A nil Set is empty.
 type Set struct {
-	paths map[record.Tag]ending
+	// shards has the paths by ranges of their keys. Sets share the shards in which they agree. A large erasure has a hundred orders with
+	// a narrow range each, and must not copy all paths for each of them.
+	shards [shardCount]map[record.Tag]ending
 }
+
+const shardCount = 32
+
+func shardOf(path record.Tag) int { return int(path[0]) * shardCount / 256 }
 
 // ending is what the items of one path say.
 type ending struct {
@@ -23,21 +29,29 @@ type ending struct {
 // NewSet returns the set of some items.
 func NewSet(items []Item) *Set { return (*Set)(nil).With(items) }
 
-// With returns a set that has more items. It copies the set, so add many at once.
+// With returns a set that has more items. It copies their shards, so add many at once.
 func (s *Set) With(items []Item) *Set {
 	if len(items) == 0 {
 		return s
 	}
-	next := &Set{paths: map[record.Tag]ending{}}
+	next := &Set{}
 	if s != nil {
-		next.paths = maps.Clone(s.paths)
+		next.shards = s.shards
 	}
+	var copied [shardCount]bool
 	singles := map[record.Tag][]record.Version{} // the new ones; it has every path that changes
 	for _, i := range items {
 		if next.Implies(i) {
 			continue
 		}
-		e, added := next.paths[i.Path], singles[i.Path]
+		n := shardOf(i.Path)
+		if !copied[n] {
+			shard := make(map[record.Tag]ending, len(next.shards[n]))
+			maps.Copy(shard, next.shards[n])
+			next.shards[n] = shard
+			copied[n] = true
+		}
+		e, added := next.shards[n][i.Path], singles[i.Path]
 		switch i.Kind {
 		case Below, Expired:
 			e.floor, e.expired = i.Version, i.Kind == Expired
@@ -46,22 +60,22 @@ func (s *Set) With(items []Item) *Set {
 		case None:
 			e.none = true
 		}
-		next.paths[i.Path], singles[i.Path] = e, added
+		next.shards[n][i.Path], singles[i.Path] = e, added
 	}
 	for path, added := range singles {
-		e := next.paths[path]
+		e, _ := next.at(path)
 		all := slices.Concat(e.singles, added) // a copy, since other sets share the singles
 		all = slices.DeleteFunc(all, func(v record.Version) bool { return v.Compare(e.floor) < 0 })
 		slices.SortFunc(all, record.Version.Compare)
 		e.singles = slices.Compact(all)
-		next.paths[path] = e
+		next.shards[shardOf(path)][path] = e
 	}
 	return next
 }
 
 func (s *Set) at(path record.Tag) (e ending, found bool) {
 	if s != nil {
-		e, found = s.paths[path]
+		e, found = s.shards[shardOf(path)][path]
 	}
 	return e, found
 }
@@ -113,18 +127,20 @@ func (s *Set) Items() (items []Item) {
 	if s == nil {
 		return nil
 	}
-	for path, e := range s.paths {
-		switch {
-		case e.expired:
-			items = append(items, Item{path, e.floor, Expired})
-		case !e.floor.IsZero():
-			items = append(items, Item{path, e.floor, Below})
-		}
-		for _, v := range e.singles {
-			items = append(items, Item{path, v, Single})
-		}
-		if e.none {
-			items = append(items, Item{Path: path, Kind: None})
+	for _, shard := range &s.shards {
+		for path, e := range shard {
+			switch {
+			case e.expired:
+				items = append(items, Item{path, e.floor, Expired})
+			case !e.floor.IsZero():
+				items = append(items, Item{path, e.floor, Below})
+			}
+			for _, v := range e.singles {
+				items = append(items, Item{path, v, Single})
+			}
+			if e.none {
+				items = append(items, Item{Path: path, Kind: None})
+			}
 		}
 	}
 	slices.SortFunc(items, compareItems)
