@@ -400,8 +400,8 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	paths := slices.Sorted(s.todo.marked()) // neighbours share open directories
-	if err := s.stepper.FindCauses(ctx, paths); err != nil {
+	paths, err := s.explainMarked(ctx)
+	if err != nil {
 		return plan.Plan{}, err
 	}
 	var general error
@@ -448,6 +448,24 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	s.settler.setMissing(missing)
 	s.noteAbsent(&p)
 	return p, general
+}
+
+// explainMarked returns the paths of the next plan, and finds their causes. They are sorted, since neighbours share open directories.
+//
+// The source can show a confirmation for all hosts before the watch has marked the held removals that it covers. They must go with the
+// accepted change: after it the command may fail, and would refuse them.
+func (s *session) explainMarked(ctx context.Context) ([]string, error) {
+	paths := slices.Sorted(s.todo.marked())
+	err := s.stepper.FindCauses(ctx, paths)
+	held := s.todo.found().held
+	if err != nil || len(held) == 0 || !s.stepper.FoundAccepted() {
+		return paths, err
+	}
+	for path := range held {
+		s.todo.mark(path)
+	}
+	paths = slices.Sorted(s.todo.marked())
+	return paths, s.stepper.FindCauses(ctx, paths)
 }
 
 // jitter keeps mirrors from doing their checks all at once.

@@ -287,6 +287,28 @@ func TestConfirmationTakesAStoppedChange(t *testing.T) {
 	})
 }
 
+// A pass can find a confirmation in the source before the watch has reported all of its paths.
+func TestAcceptedChangeTakesItsConfirmedRemovalsAlong(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "rollback")
+	var puts, deletes []op
+	confirmed := map[string]Absence{}
+	for n := range 21 {
+		path := fmt.Sprint("/p/old", n)
+		puts = append(puts, put(path, "x"))
+		deletes = append(deletes, del(path))
+		confirmed[path] = Confirmed
+	}
+	g.stopBadSite(puts...)
+	g.src.write(deletes...)
+	eventually(t, "the removals are held", func() bool { return g.m.Status().State == StateHeld })
+	g.src.mu.Lock()
+	g.src.causes = confirmed
+	g.src.mu.Unlock()
+	g.src.writeFor(Accepted, put("/p/site", "bad too"))
+	g.await("site=bad too")
+}
+
 // As after a reboot with the directory in memory.
 func TestLostDirectoryIsFilledWithTheLastGoodState(t *testing.T) {
 	eachGuard(t, func(t *testing.T, g *guardedBench) {

@@ -6,6 +6,16 @@ import (
 	"syncagent/crdtstore/record"
 )
 
+// FoundAccepted reports whether FindCauses has found a path that an operator has accepted for all hosts.
+func (s *Stepper) FoundAccepted() bool {
+	for _, why := range s.causes {
+		if why == Accepted {
+			return true
+		}
+	}
+	return false
+}
+
 // ForceIfAccepted makes the step under way a forced one, if an operator has accepted all paths of its change for all hosts since it
 // began. The caller must know that the source still shows that change. If the source does not answer, the next plan asks again.
 func (s *Stepper) ForceIfAccepted(ctx context.Context) bool {
