@@ -22,6 +22,8 @@ type restorer struct {
 	keeper      *keeper
 	placer      *placer
 	generations *generations
+
+	oldDirs map[string]plan.Attrs // of the directories that the change on trial may empty; a crash forgets them
 }
 
 // clearBackup removes the previous files.
@@ -75,6 +77,7 @@ func (rs *restorer) backUp(p plan.Plan, files []staged) error {
 	}
 	saved := tree.Of(dir)
 	defer saved.Close()
+	rs.oldDirs = rs.dir.files().DirsAbove(plan.Paths(p.Removals()))
 	paths := visiblePaths(p, files)
 	trial, failed := rs.j.Undos(paths), false
 	for n, path := range paths {
@@ -256,8 +259,10 @@ func (rs *restorer) hasContentOf(backup plan.Item, saved *tree.Tree) bool {
 	return err == nil && rs.dir.files().Observe(&i) == nil && i.OnDisk.SameAsBase
 }
 
-// makeOldDirs makes the directories of the files that are put back.
+// makeOldDirs makes the directories of the files that are put back, with their old modes and owners: these may be all that keeps the
+// files private.
 func (rs *restorer) makeOldDirs(kept []string) error {
+	stayed := rs.dir.files().DirsAbove(kept)
 	unmade, err := rs.placer.makeDirsOf(kept)
 	if err != nil {
 		return err
@@ -265,6 +270,15 @@ func (rs *restorer) makeOldDirs(kept []string) error {
 	for _, err := range unmade {
 		if !tree.IsObstacle(err) {
 			return err
+		}
+	}
+	for dir, now := range rs.dir.files().DirsAbove(kept) {
+		old := rs.oldDirs[dir]
+		if stayed[dir].Valid || !old.Valid || old == now {
+			continue
+		}
+		if err := rs.dir.files().MakeDirWith(dir, old); err != nil {
+			rs.o.Log.Warn("a directory cannot get its mode and owner back", "dir", rs.o.Dir, "path", dir, "error", err)
 		}
 	}
 	return rs.dir.files().Sync() // a file must not move into a directory that a power cut takes away

@@ -200,12 +200,26 @@ func (t *Tree) WithoutDirs(dirs []string, fn func()) (err error) {
 	}
 	fn()
 	for _, dir := range slices.Sorted(maps.Keys(removed)) {
-		err = errors.Join(err, t.makeDirWith(dir, removed[dir]))
+		err = errors.Join(err, t.MakeDirWith(dir, removed[dir]))
 	}
 	return err
 }
 
-func (t *Tree) makeDirWith(dir string, attrs plan.Attrs) error {
+// DirsAbove returns the modes and owners of the existing directories above some paths, without the root.
+func (t *Tree) DirsAbove(paths []string) map[string]plan.Attrs {
+	dirs := map[string]plan.Attrs{}
+	for _, path := range paths {
+		for dir := layout.Parent(path); dir != "." && !dirs[dir].Valid; dir = layout.Parent(dir) {
+			if info, err := t.Lstat(dir); err == nil && info.IsDir() {
+				dirs[dir] = attrsOf(info)
+			}
+		}
+	}
+	return dirs
+}
+
+// MakeDirWith makes a directory unless it exists, and sets its mode and owner.
+func (t *Tree) MakeDirWith(dir string, attrs plan.Attrs) error {
 	if err := t.MakeDir(dir); err != nil {
 		return err
 	}
