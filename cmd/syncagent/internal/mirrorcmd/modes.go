@@ -73,7 +73,9 @@ func openToAll(env *cli.Env, settings *config.MirrorConfig) modeNotice {
 			return false
 		}
 		env.Warn("every user can read the file of %s: its stored mode %04o takes precedence over --file-mode", e.GetPath(), stored)
-		env.Hint("to make it private, put it again with --mode %s; `syncagent ls -l` shows the modes of the others", shell.Quote(settings.FileMode.String()))
+		closed := fs.FileMode(settings.FileMode)
+		closed |= stored & 0o111 & (closed >> 2) // a program stays executable for those who can read it
+		env.Hint("to make it private, put it again with --mode %04o; `syncagent ls -l` shows the modes of the others", closed)
 		return true
 	}
 }
