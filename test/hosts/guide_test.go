@@ -66,6 +66,9 @@ func readGuide(r *reader) {
 func TestGuide(t *testing.T) {
 	r := network(t, 3, 0)
 	r.harden()
+	for _, h := range r.hosts { // each wait of the guide ends with a verdict, however long the probes of a busy machine take
+		h.login += "export SYNCAGENT_TIMEOUT=10m\n"
+	}
 	readGuide(r)
 	answered500 := 0
 	for _, h := range r.hosts {
@@ -82,7 +85,7 @@ func TestGuide(t *testing.T) {
 
 	// The order of the hosts follows from their keys, so another one is first in each network. The page calls it web1.
 	first := func(block string) string {
-		name := r.run("web2", "syncagent hosts 2>/dev/null | grep '^web.*mirror-incomplete'")[:len("web1")]
+		name := r.host("web2").soon("syncagent hosts 2>/dev/null | grep '^web.*mirror-incomplete'")[:len("web1")]
 		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
 	}
 	r.run("web1", "sed s/listen/lissten/ nginx/conf.d/site.conf | syncagent put /config/nginx/conf.d/site.conf -")

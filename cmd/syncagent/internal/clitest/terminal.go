@@ -13,6 +13,12 @@ import (
 // OnTerminal calls fn with a new pseudo-terminal, and returns what fn printed there.
 func OnTerminal(t *testing.T, fn func(terminal *os.File)) string {
 	t.Helper()
+	return OnWatchedTerminal(t, io.Discard, fn)
+}
+
+// OnWatchedTerminal is OnTerminal, and also passes the output to watcher as it appears.
+func OnWatchedTerminal(t *testing.T, watcher io.Writer, fn func(terminal *os.File)) string {
+	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip("no pseudo-terminals:", err)
@@ -31,7 +37,7 @@ func OnTerminal(t *testing.T, fn func(terminal *os.File)) string {
 	}
 	shown := make(chan []byte, 1)
 	go func() {
-		text, _ := io.ReadAll(screen) // it ends with EIO when the terminal is closed
+		text, _ := io.ReadAll(io.TeeReader(screen, watcher)) // it ends with EIO when the terminal is closed
 		shown <- text
 	}()
 	fn(terminal)

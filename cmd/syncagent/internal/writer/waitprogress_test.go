@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -72,22 +71,32 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 	}
 }
 
-// slowKV answers a wait of a minute when two short ones have come.
+// slowKV answers a wait of a minute once the terminal has shown its answer to a short one.
 type slowKV struct {
 	apiv1connect.UnimplementedKVHandler
-	looks  atomic.Int32
-	second chan struct{}
+	screen string
+	seen   chan struct{}
+}
+
+const pendingLine = "s: stored 1/2; pending: web2\r"
+
+// Write takes the output of the terminal.
+func (k *slowKV) Write(output []byte) (int, error) {
+	if !strings.Contains(k.screen, pendingLine) {
+		k.screen += string(output)
+		if strings.Contains(k.screen, pendingLine) {
+			close(k.seen)
+		}
+	}
+	return len(output), nil
 }
 
 func (k *slowKV) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
 	if r.Msg.GetTimeout().AsDuration() < time.Minute {
-		if k.looks.Add(1) == 2 {
-			close(k.second)
-		}
 		return connect.NewResponse(&apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web1", Stage: stored}, {Name: "web2"}}}), nil
 	}
 	select {
-	case <-k.second:
+	case <-k.seen:
 	case <-ctx.Done():
 	}
 	return connect.NewResponse(&apiv1.WaitResponse{Done: true}), nil
@@ -95,9 +104,10 @@ func (k *slowKV) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]
 
 func TestWaitShowsItsProgressOnATerminal(t *testing.T) {
 	t.Parallel()
-	_, handler := apiv1connect.NewKVHandler(&slowKV{second: make(chan struct{})})
+	agent := &slowKV{seen: make(chan struct{})}
+	_, handler := apiv1connect.NewKVHandler(agent)
 	socket := clitest.Serve(t, handler)
-	shown := clitest.OnTerminal(t, func(terminal *os.File) {
+	shown := clitest.OnWatchedTerminal(t, agent, func(terminal *os.File) {
 		env := &cli.Env{Socket: socket, RawStderr: terminal}
 		w := &Writer{env: env, agent: env.Agent()}
 		r, err := w.askWait(t.Context(), &apiv1.WaitRequest{Stage: stored}, time.Minute)
@@ -105,7 +115,7 @@ func TestWaitShowsItsProgressOnATerminal(t *testing.T) {
 			t.Errorf("the answer is %v, %v; want that of the wait itself", r, err)
 		}
 	})
-	if !strings.Contains(shown, "s: stored 1/2; pending: web2\r") || !strings.HasSuffix(shown, "\r\033[K") {
+	if !strings.Contains(shown, pendingLine) || !strings.HasSuffix(shown, "\r\033[K") {
 		t.Errorf("printed %q", shown)
 	}
 }
