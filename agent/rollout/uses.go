@@ -72,7 +72,7 @@ func seemsOff(h *apiv1.HostProgress) bool {
 	return h.GetStage() == apiv1.Stage_STAGE_UNSPECIFIED && h.GetError() != ""
 }
 
-// askUses asks all hosts how they use the changed paths. The result is empty if the agent is of an earlier release.
+// askUses asks all hosts how they use the changed paths. The result is empty after an error, or if the agent is of an earlier release.
 func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
 	var paths []string
 	for _, c := range s.Changes {
@@ -80,7 +80,7 @@ func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
 	}
 	answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: record.RolloutDir(s.Prefix), UsesOf: paths})
 	if err != nil && api.CodeOf(err) != api.CodeBadRequest { // an earlier agent refuses fields that it does not know
-		return nil, err
+		return users{}, err
 	}
 	all := users{}
 	for _, h := range answers {
