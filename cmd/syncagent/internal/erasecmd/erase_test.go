@@ -199,17 +199,18 @@ func TestResultNamesSkippedHostsAlsoWithQuiet(t *testing.T) {
 
 func TestHostAtWorkIsAskedOneQuestionInARound(t *testing.T) {
 	t.Parallel()
-	var asked atomic.Int32
+	var asked, spared atomic.Int32
 	env := envOf(t, func(r *apiv1.ConfirmErasureRequest) *apiv1.ConfirmErasureResponse {
 		if slices.Contains(r.GetSkip(), "a") {
+			spared.Add(1)
 			return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a")}}
 		}
 		reasons := map[int32][]erasure.Reason{1: {erasure.Working}, 2: {erasure.Working}, 4: {erasure.SetAside}}
 		return &apiv1.ConfirmErasureResponse{Hosts: []*apiv1.ErasureHost{host("a", reasons[asked.Add(1)]...)}}
 	})
 	last, err := newPoll(&plan{}, make([]erasure.Item, erasure.MaxAsked+1), nil).untilDone(t.Context(), env, time.Minute)
-	if err != nil || asked.Load() != 4 || !hasReason(last.hosts[0], erasure.SetAside) {
-		t.Errorf("after %d questions: %v, %v", asked.Load(), last, err)
+	if err != nil || asked.Load() != 4 || spared.Load() != 2 || !hasReason(last.hosts[0], erasure.SetAside) {
+		t.Errorf("after %d questions, and %d without the host: %v, %v", asked.Load(), spared.Load(), last, err)
 	}
 }
 

@@ -228,7 +228,7 @@ func TestG13_ManyFilesWithEarlierHostsAndOneOff(t *testing.T) {
 		f.members["web3"].stop()
 		began := time.Now()
 		r := f.depot.run(append(rollOut(f.release("", ""), ""), "--hold", "0s")...)
-		if took := time.Since(began); stepsOf(r) != "lb1 web1 | web2" || took > 80*time.Second {
+		if took := time.Since(began); stepsOf(r) != "lb1 web1 | web2" || took > time.Minute { // 41 s, or 77 s with that delay
 			f.t.Errorf("after %s: %v", took, r)
 		}
 		f.wantUnseen(r, "web3")
