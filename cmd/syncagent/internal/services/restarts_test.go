@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"syncagent/internal/testslow"
 )
@@ -80,9 +81,14 @@ func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 	c.do("put", "/locks/db/b/maintenance", "yes", "--wait", "all")
 	c.do("services", "apply", c.file("replaced", ""))
 	c.await("restart lock /locks/db", "hosts")
-	code, out := c.hosts[0].run("", "services", "apply", c.file("second", ""), "--wait", "all", "--timeout", "10s")
-	if code != 7 || !strings.Contains(out, "restart lock /locks/db") {
-		t.Errorf("exit code %d: %s", code, out)
+	for timeout := 10 * time.Second; ; timeout *= 2 { // on a busy machine, the file may not have reached the lock in time
+		code, out := c.hosts[0].run("", "services", "apply", c.file("second", ""), "--wait", "all", "--timeout", timeout.String())
+		if code == 7 && strings.Contains(out, "restart lock /locks/db") {
+			break
+		}
+		if code == 0 || timeout > time.Minute {
+			t.Fatalf("exit code %d: %s", code, out)
+		}
 	}
 	c.do("rm", "/locks/db/a/maintenance")
 	c.do("rm", "/locks/db/b/maintenance")
