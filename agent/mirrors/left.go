@@ -2,9 +2,11 @@ package mirrors
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 )
 
@@ -12,19 +14,52 @@ import (
 // `syncagent leave` an agent tells the members itself, and repeats that until it ends: the same host stays once its agent starts again.
 
 const (
-	sayLeftEvery = 10 * time.Second
+	sayLeftEvery    = 10 * time.Second
+	sayLeftFarEvery = leftKept / 2
 	// leftKept is how long that counts. A connection to a host that was switched off takes up to half a minute to end.
 	leftKept = time.Minute
 )
 
-// SayLeft tells the connected members that this host has left, now and for as long as Run lasts. It waits three seconds at most.
+// SayLeft tells the members that this host has left, now and for as long as Run lasts. It waits three seconds at most.
+// A member that misses it only keeps expired values for longer.
 func (s *Set) SayLeft(ctx context.Context) {
-	if !s.left.Swap(true) {
+	repeat := func(every time.Duration, say func(context.Context)) {
 		s.waves.start(func(ctx context.Context) {
-			for pause.For(ctx, sayLeftEvery) {
-				s.SayLeft(ctx)
+			for pause.For(ctx, every) {
+				say(ctx)
 			}
 		})
 	}
-	s.waves.tellConnected(ctx, wavesAsked, &apiv1.WaveQuestion{Left: true}) // a member that misses it only keeps expired values for longer
+	if !s.left.Swap(true) {
+		repeat(sayLeftEvery, s.sayLeftNear)
+		repeat(sayLeftFarEvery, s.sayLeftFar)
+	}
+	var far sync.WaitGroup
+	far.Go(func() { s.sayLeftFar(ctx) })
+	s.sayLeftNear(ctx)
+	far.Wait()
+}
+
+func (s *Set) sayLeftNear(ctx context.Context) {
+	s.waves.tellConnected(ctx, wavesAsked, &apiv1.WaveQuestion{Left: true})
+}
+
+// sayLeftFar tells the unconnected members of a large network that share a neighbour with this host, since their census counts it.
+func (s *Set) sayLeftFar(ctx context.Context) {
+	network, sparse := s.silence.sparse()
+	if !sparse || s.o.Store.Policy().Stopped(s.o.Store.Self()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+	defer cancel()
+	counting, stop := context.WithTimeout(ctx, wavesAsked/3) // a neighbour that was just switched off must not take all the time
+	defer stop()
+	connected := s.silence.network.Heard()
+	var far []record.PublicKey
+	for member := range network.Census(counting) {
+		if _, there := connected[member]; !there {
+			far = append(far, member)
+		}
+	}
+	inParallel(len(far), func(i int) { _, _ = s.waves.send(ctx, far[i], &apiv1.WaveQuestion{Left: true}) })
 }

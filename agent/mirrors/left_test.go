@@ -1,0 +1,42 @@
+package mirrors
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/p2p"
+)
+
+func TestHostThatLeavesTellsTheMembersWhoseCensusCountsIt(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newFarBalancer(t)
+		b.connect(0, 1)
+		b.hubNames(1, 2)
+		var told atomic.Int64
+		o := Options{Store: b.silence.store, Peers: func() []p2p.PeerStatus { return nil }}
+		o.Ask = func(_ context.Context, member record.PublicKey, _ []byte) ([]byte, error) {
+			if member != b.hosts[2].key {
+				t.Error("it tells a member that is connected or off")
+			}
+			told.Add(1)
+			return nil, p2p.ErrNoReport
+		}
+		set := &Set{o: o, silence: b.silence, waves: &waves{waveNetwork: &waveNetwork{Options: o}}}
+		go set.waves.run(t.Context())
+		synctest.Wait()
+		set.SayLeft(t.Context())
+		if got := told.Load(); got != 1 {
+			t.Errorf("told %d times at first", got)
+		}
+		time.Sleep(leftKept - time.Second)
+		if got := told.Load(); got != 2 {
+			t.Errorf("told %d times before the first message is forgotten", got)
+		}
+	})
+}
