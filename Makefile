@@ -28,8 +28,9 @@ race ?=
 # GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
 quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false '-toolexec=env $(toolenv)')
 toolenv = GOGC=400
-# The packages of `make test` keep the cores busy, so each tool costs least with one thread. This does not change what it writes.
-test: toolenv = GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
+# The packages of these two keep the cores busy, so each tool costs least with one thread. This does not change what it writes.
+demo test: toolenv = GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
+demo test: export GOGC ?= 400
 demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
 demo test test-all system: export CGO_ENABLED ?= 0
 
@@ -56,7 +57,10 @@ licenses = GO='$(GO)' configs/licenses.sh
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+# Go downloads one module for each core, and compiles nothing until it has them all. So the first line downloads more at once, and compiles
+# the core of the standard library meanwhile. The second line reports any error.
 demo: ## three agents on this machine, a network partition and its healing; leaves nothing behind
+	@GOMAXPROCS=16 $(GO) list -e -deps ./cmd/syncagent >/dev/null & $(GO) build fmt; wait
 	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
 	@test/demo.sh bin/syncagent
 
@@ -67,9 +71,12 @@ system = ./test/*/ ./agent ./agent/client/... ./cmd/syncagent/internal/...
 # These packages take longest. Go starts packages in the order given, and each only once, so they go first and none runs alone at the end.
 longest = ./p2p ./cmd/syncagent ./sync/mirror ./crdtstore ./agent/mirrors
 
+# A plain `go list` would download the modules of the packages that are left out. `go test` reports any error.
+list = GOPROXY=off $(GO) list -e -find 2>/dev/null
+
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
 test: ## the quick tests, or those of PACKAGES; race=-race adds the race detector
-	$(gotest) -short $(or $(PACKAGES),$(longest) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(system))"))
+	$(gotest) -short $(or $(PACKAGES),$(longest) $$($(list) ./... | grep -vxF "$$($(list) $(system))"))
 
 # Go cannot see that a change concerns a test which builds the program itself, so these two always run.
 test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`
