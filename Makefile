@@ -71,12 +71,12 @@ system = ./test/*/ ./agent ./agent/client/... ./cmd/syncagent/internal/...
 # These packages take longest. Go starts packages in the order given, and each only once, so they go first and none runs alone at the end.
 longest = ./p2p ./cmd/syncagent ./sync/mirror ./crdtstore ./agent/mirrors
 
-# A plain `go list` would download the modules of the packages that are left out. `go test` reports any error.
+# A plain `go list` would download the modules of the packages that are left out. If this one fails, all packages are tested.
 list = GOPROXY=off $(GO) list -e -find 2>/dev/null
 
 # Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
 test: ## the quick tests, or those of PACKAGES; race=-race adds the race detector
-	$(gotest) -short $(or $(PACKAGES),$(longest) $$($(list) ./... | grep -vxF "$$($(list) $(system))"))
+	$(gotest) -short $(or $(PACKAGES),$(longest) $$($(list) ./... | grep -vxF "$$($(list) $(system))" || echo ./...))
 
 # Go cannot see that a change concerns a test which builds the program itself, so these two always run.
 test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`
