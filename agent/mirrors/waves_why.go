@@ -36,7 +36,7 @@ func (s *Set) askActivity(ctx context.Context, host record.PublicKey, of []progr
 	return lineOf(report.GetWave().GetFault(), maxLockText), activity
 }
 
-// explain answers askActivity. The reason and the output are those of the first mirror that has one.
+// explain answers askActivity. The reason and the output come from the first mirror that has one.
 func explain(mirrors []state, paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !mayRead(path) })
 	activity := &apiv1.MirrorActivity{}

@@ -9,8 +9,7 @@ import (
 	"syncagent/internal/progress"
 )
 
-// MirrorCalls has what this package needs beyond Mirrors, which is released and cannot gain methods. Any of them may be nil.
-// Package mirrors describes them.
+// MirrorCalls extends Mirrors, which is released and cannot gain methods. Each call may be nil. Package mirrors describes them.
 type MirrorCalls struct {
 	Activity   func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (whyWaiting string, _ *apiv1.MirrorActivity)
 	Uses       func(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error)
