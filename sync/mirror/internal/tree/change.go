@@ -195,7 +195,7 @@ func (t *Tree) WithoutDirs(dirs []string, fn func()) (err error) {
 		}
 		gone, _ := t.RemoveDir(dir) // its real removal reports the error
 		if gone {
-			removed[dir] = attrsOf(info)
+			removed[dir] = dirAttrsOf(info)
 		}
 	}
 	fn()
@@ -211,11 +211,18 @@ func (t *Tree) DirsAbove(paths []string) map[string]plan.Attrs {
 	for _, path := range paths {
 		for dir := layout.Parent(path); dir != "." && !dirs[dir].Valid; dir = layout.Parent(dir) {
 			if info, err := t.Lstat(dir); err == nil && info.IsDir() {
-				dirs[dir] = attrsOf(info)
+				dirs[dir] = dirAttrsOf(info)
 			}
 		}
 	}
 	return dirs
+}
+
+// dirAttrsOf includes the sticky bit: without it, everyone who may write to a directory could replace the mirror's files there.
+func dirAttrsOf(info fs.FileInfo) plan.Attrs {
+	attrs := attrsOf(info)
+	attrs.Mode |= info.Mode() & fs.ModeSticky
+	return attrs
 }
 
 // MakeDirWith makes a directory unless it exists, and sets its mode and owner.
