@@ -20,6 +20,14 @@ const (
 	maxCompleted   = 20000 // paths looked at
 )
 
+// CompleteFlag has the shell complete the value of a flag. Cobra keeps such a flag and all that it refers to until the process ends,
+// so it is told only when the shell asks.
+func (env *Env) CompleteFlag(cmd *cobra.Command, name string, complete cobra.CompletionFunc) {
+	if slices.Contains(env.args, cobra.ShellCompRequestCmd) || slices.Contains(env.args, cobra.ShellCompNoDescRequestCmd) {
+		_ = cmd.RegisterFlagCompletionFunc(name, complete) // it fails only for a flag that is missing, or has one already
+	}
+}
+
 // Completer returns a shell completion that offers the result of words. The context of words ends after completionTime.
 func (env *Env) Completer(words func(ctx context.Context, given []string) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {

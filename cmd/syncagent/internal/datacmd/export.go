@@ -55,7 +55,7 @@ JSON lines (.json, .jsonl, or "-" for standard output). It is not a backup: it h
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "export the available values, even if they are only a part of PREFIX")
 	cmd.Flags().BoolVar(&o.foreign, "foreign", false, "accept a backup of another network, or of admins that this host does not trust")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
+	env.CompleteFlag(cmd, "format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 

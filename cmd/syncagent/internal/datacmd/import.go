@@ -72,7 +72,7 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
 	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; default removes the stored mode")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
+	env.CompleteFlag(cmd, "format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("watch", "diff")

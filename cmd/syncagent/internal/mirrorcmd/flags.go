@@ -29,12 +29,12 @@ type fileFlags struct {
 }
 
 // add adds these flags, and one for each field of settings that has the tag flag.
-func (f *fileFlags) add(cmd *cobra.Command, settings any) {
+func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings any) {
 	f.cmd = cmd
 	of := reflect.ValueOf(settings).Elem()
 	for _, field := range reflect.VisibleFields(of.Type()) {
 		if field.Tag.Get("flag") != "" {
-			settingFlag(cmd, field.Tag, of.FieldByIndex(field.Index).Addr().Interface())
+			settingFlag(env, cmd, field.Tag, of.FieldByIndex(field.Index).Addr().Interface())
 		}
 	}
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal, which records the written files (default: $XDG_STATE_HOME/syncagent)")
@@ -49,7 +49,7 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 }
 
 // settingFlag adds the flag of a setting. What it points to is the default.
-func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
+func settingFlag(env *cli.Env, cmd *cobra.Command, tag reflect.StructTag, to any) {
 	fl, name := cmd.Flags(), config.FlagName(tag.Get("yaml"))
 	usage := strings.NewReplacer("<", "`", ">", "`").Replace(tag.Get("flag"))
 	switch to := to.(type) {
@@ -80,7 +80,7 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 		panic(fmt.Sprintf("--%s: settingFlag needs a case for %T", name, to))
 	}
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
-		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+		env.CompleteFlag(cmd, name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 	}
 }
 

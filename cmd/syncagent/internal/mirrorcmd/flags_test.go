@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
 // Every setting of mirrors and templates has a flag, except those that only an agent needs.
@@ -37,5 +38,5 @@ func TestSettingOfAnUnknownTypeIsNotSkipped(t *testing.T) {
 			t.Errorf("got the panic %v, want %s", got, want)
 		}
 	}()
-	settingFlag(mirrorProgram.Root(), `yaml:"weight" flag:"how much it counts"`, new(float64))
+	settingFlag(&cli.Env{}, mirrorProgram.Root(), `yaml:"weight" flag:"how much it counts"`, new(float64))
 }

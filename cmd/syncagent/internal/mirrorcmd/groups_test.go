@@ -24,7 +24,7 @@ func TestSettingsOfGroupsBecomeFlags(t *testing.T) {
 	want := groups[0].Mirrors[0]
 	got := config.MirrorConfig{Name: "a", Prefix: "/a", Dir: "/srv/a"}
 	cmd := &cobra.Command{Use: "mirror"}
-	new(fileFlags).add(cmd, &got)
+	new(fileFlags).add(&cli.Env{}, cmd, &got)
 	for name, value := range config.MirrorFlags(&want) {
 		t.Setenv(cli.VariableOf(cmd, cmd.Flags().Lookup(name)), value)
 	}

@@ -86,7 +86,7 @@ The mirror runs until it is interrupted, and removes only files that it wrote.`,
 	fl := cmd.Flags()
 	fl.BoolVar(&f.once, "once", false, "update DIR and exit")
 	fl.BoolVarP(&f.dryRun, "dry-run", "n", false, "print what --once would do, but change nothing")
-	f.add(cmd, &f.settings)
+	f.add(env, cmd, &f.settings)
 	return cmd
 }
 

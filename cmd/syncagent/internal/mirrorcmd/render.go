@@ -71,7 +71,7 @@ that of Go's text/template, with the functions of consul-template or confd.`,
 	fl.BoolVar(&f.follow, "follow", false, "render FILE again whenever a value changes, until interrupted")
 	cmd.MarkFlagsMutuallyExclusive("follow", "dry-run")
 	fl.StringVar(&f.fromConfig, "from-config", "", "convert `FILE`, a configuration of consul-template or confd, or a directory of them, to the templates section of syncagent.yaml")
-	f.add(cmd, &f.template)
+	f.add(env, cmd, &f.template)
 	return cmd
 }
 

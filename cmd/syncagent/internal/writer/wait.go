@@ -26,10 +26,10 @@ func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait for `HOSTS`: all, connected, a number or NAME,...; exit code 7 after --timeout (10s, more with --for triggered)")
 	cmd.Flags().StringVar(&o.Stage, "for", "", "`STAGE` to wait for: stored (default), mirrored (as files) or triggered (reloaded)")
 	cli.GroupFlags(cmd, "waiting", "wait", "for")
-	_ = cmd.RegisterFlagCompletionFunc("wait", env.Completer(func(ctx context.Context, _ []string) []string {
+	env.CompleteFlag(cmd, "wait", env.Completer(func(ctx context.Context, _ []string) []string {
 		return append([]string{"all", "connected"}, env.MemberNames(ctx, nil)...)
 	}))
-	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions([]string{"stored", "mirrored", "triggered"}, cobra.ShellCompDirectiveNoFileComp))
+	env.CompleteFlag(cmd, "for", cobra.FixedCompletions([]string{"stored", "mirrored", "triggered"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // waitRequest returns a request that lacks only the write and the timeout, or nil without --wait. It finds the hosts that the user named
