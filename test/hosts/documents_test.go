@@ -43,7 +43,7 @@ type reader struct {
 var (
 	fences      = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 	prompt      = regexp.MustCompile(`(?m)^(web\d|admin)\$ +(.*)$`)
-	looks       = regexp.MustCompile(`^(syncagent (hosts|status)|curl -sSk)\b`)
+	looks       = regexp.MustCompile(`^syncagent (hosts|status)\b`)
 	anyToken    = regexp.MustCompile(`sat1[\w-]+`)
 	anyIdentity = regexp.MustCompile(`identity (web\d) 12D3KooW\w+`)
 	blanks      = regexp.MustCompile(` +`)
