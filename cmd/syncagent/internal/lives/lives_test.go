@@ -44,8 +44,7 @@ func TestMain(m *testing.M) {
 	for _, name := range []string{"GOGC", "GOMEMLIMIT"} { // else agents tune the collector as if each had the process to itself
 		_ = os.Setenv(name, "off") // the runtime has read it already
 	}
-	debug.SetGCPercent(200)       // collections would take a third of the time
-	debug.SetMemoryLimit(8 << 30) // parallel tests have dozens of agents, and CI runs other packages beside them
+	debug.SetGCPercent(200) // collections would take a third of the time
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
 	signal.Stop(signals)
