@@ -94,14 +94,18 @@ kernel: ## the tests of a check's private view on Debian 12's Linux 6.1 in qemu,
 containers: ## the recipes of docs/containers.md with Debian's Docker and podman (root); CLUSTER=SCRIPT adds those for Kubernetes
 	$(MAKE) hosts TESTFLAGS="-run TestContainers -at-once 1 -engines -kube '$(abspath $(CLUSTER))' $(TESTFLAGS)"
 
+# With an empty cache, compiling these tools takes longer than running them. So only the code in which the linter spends its time is optimized.
+analyzers = std golang.org/x/tools/... honnef.co/go/tools/go/...
+run_tool  = $(GO) run -modfile=tools/go.mod '-gcflags=all=-dwarf=false -N -l' $(analyzers:%=-gcflags=%=-dwarf=false)
+
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
 	$(GO) vet -tags browser ./...
 	$(GO) vet -tags faults ./crdtstore ./test/e2e
 	$(GO) vet -tags client ./cmd/syncagent/internal/commands
 	$(GO) -C test/bench/stack vet ./...
-	$(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners
-	$(GO) run -modfile=tools/go.mod configs/manifests.go configs/k8s/*.yaml
+	$(run_tool) github.com/golangci/golangci-lint/v2/cmd/golangci-lint run --allow-parallel-runners
+	$(run_tool) configs/manifests.go configs/k8s/*.yaml
 	@tools/generated.sh
 
 fuzz: ## every fuzz target for FUZZTIME (10m)
