@@ -243,10 +243,13 @@ func (d osDir) SetAttrs(owner, group int, mode fs.FileMode) error {
 		}
 		shared := info.Mode() & fs.ModeSetgid
 		err = SetAttrs(f, owner, group, mode|shared)
-		if shared != 0 && errors.Is(err, fs.ErrPermission) {
-			err = setModeByACL(f, mode)
+		if shared == 0 || !errors.Is(err, fs.ErrPermission) {
+			return err
 		}
-		return err
+		if mode&fs.ModeSticky != 0 { // a list cannot set this bit, and it protects the files, so the setgid bit goes
+			return f.Chmod(mode)
+		}
+		return setModeByACL(f, mode)
 	})
 }
 
