@@ -94,9 +94,9 @@ kernel: ## the tests of a check's private view on Debian 12's Linux 6.1 in qemu,
 containers: ## the recipes of docs/containers.md with Debian's Docker and podman (root); CLUSTER=SCRIPT adds those for Kubernetes
 	$(MAKE) hosts TESTFLAGS="-run TestContainers -at-once 1 -engines -kube '$(abspath $(CLUSTER))' $(TESTFLAGS)"
 
-# With an empty cache, compiling these tools takes longer than running them. So only the code in which the linter spends its time is optimized.
+# With an empty cache, compiling these tools takes longer than running them. So only the code in which the linter spends its time is inlined.
 analyzers = std golang.org/x/tools/... honnef.co/go/tools/go/...
-run_tool  = $(GO) run -modfile=tools/go.mod '-gcflags=all=-dwarf=false -N -l' $(analyzers:%=-gcflags=%=-dwarf=false)
+run_tool  = $(GO) run -modfile=tools/go.mod '-gcflags=all=-dwarf=false -l' $(analyzers:%=-gcflags=%=-dwarf=false)
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
