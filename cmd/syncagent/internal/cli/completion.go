@@ -21,7 +21,7 @@ const (
 )
 
 // CompleteFlag has the shell complete the value of a flag. Cobra keeps such a flag and all that it refers to until the process ends,
-// so it is told only when the shell asks.
+// so the function is registered only if the command line is a request for completions.
 func (env *Env) CompleteFlag(cmd *cobra.Command, name string, complete cobra.CompletionFunc) {
 	if slices.Contains(env.args, cobra.ShellCompRequestCmd) || slices.Contains(env.args, cobra.ShellCompNoDescRequestCmd) {
 		_ = cmd.RegisterFlagCompletionFunc(name, complete) // it fails only for a flag that is missing, or has one already

@@ -246,7 +246,7 @@ func (d osDir) SetAttrs(owner, group int, mode fs.FileMode) error {
 		if shared == 0 || !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
-		if mode&fs.ModeSticky != 0 { // a list cannot set this bit, and it protects the files, so the setgid bit goes
+		if mode&fs.ModeSticky != 0 { // an ACL cannot set this bit, which protects the files and so matters more than setgid
 			return f.Chmod(mode)
 		}
 		return setModeByACL(f, mode)
