@@ -13,7 +13,7 @@ import (
 )
 
 // ReplaceObserved puts a staged file in place of the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by
-// now; then both files are where they were.
+// now; then that one stays, and the caller discards temp.
 func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 	a, b, err := t.openParents(temp, i.Path)
 	if err != nil {
@@ -30,7 +30,10 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 		}
 		return errors.Join(err, a.Remove(layout.Name(temp)))
 	}
-	err = a.Exchange(layout.Name(temp), b, layout.Name(i.Path))
+	staged, err := a.Lstat(layout.Name(temp))
+	if err == nil {
+		err = a.Exchange(layout.Name(temp), b, layout.Name(i.Path))
+	}
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
 		return a.Rename(layout.Name(temp), b, layout.Name(i.Path))
@@ -40,9 +43,26 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 		return err
 	}
 	if seen, err := isObserved(i, a, layout.Name(temp)); err != nil || !seen {
-		return errors.Join(ErrChanged, err, a.Exchange(layout.Name(temp), b, layout.Name(i.Path)))
+		return errors.Join(ErrChanged, err, putBack(a, layout.Name(temp), b, layout.Name(i.Path), staged))
 	}
 	return a.Remove(layout.Name(temp))
+}
+
+// putBack gives an edit its name again, which the staged file has had for a moment. What was saved in that moment is a later edit, and
+// keeps the name.
+func putBack(a fsys.Dir, temp string, b fsys.Dir, name string, staged fs.FileInfo) error {
+	err := a.Exchange(temp, b, name)
+	if errors.Is(err, fs.ErrNotExist) { // the staged file was moved or removed in place of the edit
+		return a.Rename(temp, b, name)
+	}
+	if err != nil {
+		return err
+	}
+	back, err := a.Lstat(temp)
+	if err != nil || sameButRenamed(FingerprintOf(back), FingerprintOf(staged)) {
+		return err
+	}
+	return a.Exchange(temp, b, name)
 }
 
 // Rewrite replaces a file by one with another content, and the same mode, owner and extended attributes.
@@ -104,7 +124,7 @@ func (t *Tree) RemoveObserved(i plan.Item) error {
 	return errors.Join(err, d.Rename(temp, d, layout.Name(i.Path))) // a directory has no second name
 }
 
-// isObserved reports whether an entry is the one that i.OnDisk describes. It ignores the change time, which the rename set.
+// isObserved reports whether an entry is the one that i.OnDisk describes.
 func isObserved(i plan.Item, d fsys.Dir, entry string) (bool, error) {
 	info, err := d.Lstat(entry)
 	if err != nil {
@@ -116,6 +136,10 @@ func isObserved(i plan.Item, d fsys.Dir, entry string) (bool, error) {
 	if !info.Mode().IsRegular() {
 		return false, nil
 	}
-	is, was := FingerprintOf(info), i.OnDisk.Fingerprint
-	return is.Inode == was.Inode && is.Size == was.Size && is.ModTime == was.ModTime, nil
+	return sameButRenamed(FingerprintOf(info), i.OnDisk.Fingerprint), nil
+}
+
+// sameButRenamed compares two fingerprints without the change time, which a rename sets.
+func sameButRenamed(is, was plan.Fingerprint) bool {
+	return is.Inode == was.Inode && is.Size == was.Size && is.ModTime == was.ModTime
 }
