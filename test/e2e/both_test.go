@@ -31,6 +31,7 @@ type shared struct {
 	f     *process.Fleet
 	dirs  []string
 	edits map[string]string // content -> the path at which it was written, until the store had it
+	left  map[string]string // file -> the edit that was last written or moved there
 	names map[string]bool   // all paths ever used
 	count int
 	dark  [3]bool // cut off
@@ -41,7 +42,8 @@ func TestThreeHostsEditOneDirectoryAndLoseNothing(t *testing.T) {
 	seed := testseed.For(t)
 	t.Logf("go test ./test/e2e -run ThreeHostsEdit -both=%s, seed %d", *bothTime, seed)
 	s := &shared{
-		t: t, r: rand.New(rand.NewPCG(seed, 0)), f: process.NewFleet(t, "a", "b", "c"), edits: map[string]string{}, names: map[string]bool{},
+		t: t, r: rand.New(rand.NewPCG(seed, 0)), f: process.NewFleet(t, "a", "b", "c"),
+		edits: map[string]string{}, left: map[string]string{}, names: map[string]bool{},
 	}
 	for _, h := range s.f.Hosts {
 		dir := filepath.Join(h.Dir, "files")
@@ -49,6 +51,7 @@ func TestThreeHostsEditOneDirectoryAndLoseNothing(t *testing.T) {
 		s.dirs = append(s.dirs, dir)
 	}
 	s.f.StartWith(process.Everything)
+	process.Eventually(t, s.alike) // a file from before the first run of a mirror is no edit: it is kept on the disk, not in the history
 	steps := 0
 	for end := time.Now().Add(*bothTime); time.Now().Before(end); steps++ {
 		s.step()
@@ -105,16 +108,23 @@ func (s *shared) name() string {
 	return name
 }
 
-// free reports whether what a host has at a path may be taken away: the host's store has had it.
+// free reports whether what a host has at a path may be taken away: the host's store has had it. A look at the file is not
+// enough: a mirror that was about to replace or remove it has an edit aside for a moment, before it puts it back.
 func (s *shared) free(i int, name string) bool {
-	text, err := os.ReadFile(filepath.Join(s.dirs[i], name))
-	if err != nil {
-		return os.IsNotExist(err)
+	file := filepath.Join(s.dirs[i], name)
+	text, err := os.ReadFile(file)
+	if err != nil && !os.IsNotExist(err) {
+		return false
 	}
-	if _, open := s.edits[string(text)]; open && s.had(i, string(text)) {
-		delete(s.edits, string(text))
+	return s.saved(i, s.left[file]) && s.saved(i, string(text))
+}
+
+// saved reports whether a content is not, or no longer, an edit that only a host's directory has.
+func (s *shared) saved(i int, text string) bool {
+	if _, open := s.edits[text]; open && s.had(i, text) {
+		delete(s.edits, text)
 	}
-	_, open := s.edits[string(text)]
+	_, open := s.edits[text]
 	return !open
 }
 
@@ -189,7 +199,7 @@ func (s *shared) write(i int, name string) {
 		err = os.Rename(file, at)
 	}
 	if err == nil {
-		s.edits[text] = name
+		s.edits[text], s.left[at] = name, text
 	}
 }
 
@@ -197,9 +207,9 @@ func (s *shared) rename(i int, from, to string) {
 	if !s.free(i, to) {
 		return
 	}
-	at := filepath.Join(s.dirs[i], to)
-	if os.MkdirAll(filepath.Dir(at), 0o755) == nil {
-		_ = os.Rename(filepath.Join(s.dirs[i], from), at) // perhaps there is none
+	was, at := filepath.Join(s.dirs[i], from), filepath.Join(s.dirs[i], to)
+	if os.MkdirAll(filepath.Dir(at), 0o755) == nil && os.Rename(was, at) == nil { // perhaps there is none
+		s.left[was], s.left[at] = "", s.left[was]
 	}
 }
 
