@@ -97,6 +97,7 @@ containers: ## the recipes of docs/containers.md with Debian's Docker and podman
 # With an empty cache, compiling these tools takes longer than running them. So only the code in which the linter spends its time is inlined.
 analyzers = std golang.org/x/tools/... honnef.co/go/tools/go/...
 run_tool  = $(GO) run -modfile=tools/go.mod '-gcflags=all=-dwarf=false -l' $(analyzers:%=-gcflags=%=-dwarf=false)
+linter    = $(run_tool) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
@@ -104,7 +105,7 @@ lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kube
 	$(GO) vet -tags faults ./crdtstore ./test/e2e
 	$(GO) vet -tags client ./cmd/syncagent/internal/commands
 	$(GO) -C test/bench/stack vet ./...
-	$(run_tool) github.com/golangci/golangci-lint/v2/cmd/golangci-lint run --allow-parallel-runners
+	$(linter) run --allow-parallel-runners
 	$(run_tool) configs/manifests.go configs/k8s/*.yaml
 	@tools/generated.sh
 
