@@ -32,6 +32,9 @@ func (pl *placer) putInPlace(f staged) error {
 	default:
 		err = pl.dir.files().ReplaceObserved(f.item, f.temp)
 	}
+	if errors.Is(err, tree.ErrEditAside) {
+		err = errors.Join(err, pl.keeper.keepAside(f))
+	}
 	if errors.Is(err, tree.ErrChanged) {
 		pl.settler.wait(f.item.Path, 0) // an edit: look again
 	}

@@ -111,6 +111,19 @@ func (k *keeper) keepRemoved(items []plan.Item) (rest []plan.Item, err error) {
 	return rest, kept.Sync()
 }
 
+// keepAside keeps an edit that has the temporary name of a staged file; see tree.ErrEditAside. It keeps that name too, as the
+// pass may have kept another file of the path.
+func (k *keeper) keepAside(f staged) error {
+	kept := tree.Of(nil)
+	defer kept.Close()
+	if err := k.save(k.dir.files(), kept, savedFile{path: f.temp, item: f.item.Path}); err != nil {
+		return err
+	}
+	k.o.Log.Warn("a file was edited twice while the mirror replaced it, the earlier edit is kept", "dir", k.o.Dir, "path", f.item.Path,
+		"kept_as", k.state.Path(k.name)+"/"+f.temp)
+	return kept.Sync()
+}
+
 func notKept(err error) error {
 	return fmt.Errorf("the file that is there cannot be kept, move it away: %w", err)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ReplaceObserved puts a staged file in place of the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by
-// now; then that one stays, and the caller discards temp.
+// now, which stays. The caller then discards temp, unless the error is also ErrEditAside.
 func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 	a, b, err := t.openParents(temp, i.Path)
 	if err != nil {
@@ -48,21 +48,28 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 	return a.Remove(layout.Name(temp))
 }
 
+// ErrEditAside says that the temporary path has somebody's edit, and no longer the staged file.
+var ErrEditAside = errors.New("an edit could not keep its name")
+
 // putBack gives an edit its name again, which the staged file has had for a moment. What was saved in that moment is a later edit, and
 // keeps the name.
 func putBack(a fsys.Dir, temp string, b fsys.Dir, name string, staged fs.FileInfo) error {
 	err := a.Exchange(temp, b, name)
 	if errors.Is(err, fs.ErrNotExist) { // the staged file was moved or removed in place of the edit
-		return a.Rename(temp, b, name)
+		err = a.Link(temp, b, name)
+	} else if err == nil && !isStill(staged, a, temp) {
+		return errors.Join(ErrEditAside, a.Exchange(temp, b, name))
 	}
 	if err != nil {
-		return err
+		return errors.Join(ErrEditAside, err)
 	}
-	back, err := a.Lstat(temp)
-	if err != nil || sameButRenamed(FingerprintOf(back), FingerprintOf(staged)) {
-		return err
-	}
-	return a.Exchange(temp, b, name)
+	return nil
+}
+
+// isStill reports whether an entry is a file that was seen under another name, and unchanged.
+func isStill(was fs.FileInfo, d fsys.Dir, entry string) bool {
+	is, err := d.Lstat(entry)
+	return err == nil && sameButRenamed(FingerprintOf(is), FingerprintOf(was))
 }
 
 // Rewrite replaces a file by one with another content, and the same mode, owner and extended attributes.
