@@ -56,8 +56,9 @@ func (pl *placer) removeFile(i plan.Item) error {
 	return err
 }
 
-// makeDirsOf makes the directories above paths that are missing. Unmade says why some cannot be made.
-func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error) {
+// makeDirsOf makes the directories above paths that are missing. Old has the attributes that some will get back. Unmade says why some
+// cannot be made.
+func (pl *placer) makeDirsOf(paths []string, old map[string]plan.Attrs) (unmade map[string]error, err error) {
 	missing, unmade := layout.Set{}, map[string]error{}
 	for _, path := range paths {
 		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
@@ -77,7 +78,7 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 	}
 	fault.Point("mirror.directories-noted")
 	for _, d := range dirs {
-		err := pl.dir.files().MakeDir(d)
+		err := pl.dir.files().MakeDirFor(d, old[d].Mode)
 		if err != nil && unmade[layout.Parent(d)] != nil {
 			err = unmade[layout.Parent(d)]
 		}

@@ -263,7 +263,7 @@ func (rs *restorer) hasContentOf(backup plan.Item, saved *tree.Tree) bool {
 // files private.
 func (rs *restorer) makeOldDirs(kept []string) error {
 	stayed := rs.dir.files().DirsAbove(kept)
-	unmade, err := rs.placer.makeDirsOf(kept)
+	unmade, err := rs.placer.makeDirsOf(kept, rs.oldDirs)
 	if err != nil {
 		return err
 	}

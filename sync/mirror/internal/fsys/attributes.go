@@ -193,6 +193,10 @@ func InheritanceOf(d Dir) Inheritance {
 	return passed
 }
 
+// DirModeOf returns the mode to give a directory that takes the place of this one. It includes the sticky bit: without that, everyone
+// who may write to the directory could replace the mirror's files there.
+func DirModeOf(info fs.FileInfo) fs.FileMode { return info.Mode() & (fs.ModePerm | fs.ModeSticky) }
+
 // CopyDirAttrs copies the mode and the extended attributes of one directory to another, and sets its owner and group. An owner or
 // group of -1 is copied as well.
 func CopyDirAttrs(from, to Dir, owner, group int) error {
@@ -213,8 +217,8 @@ func CopyDirAttrs(from, to Dir, owner, group int) error {
 	}
 	a, b := was.Sys().(*syscall.Stat_t), is.Sys().(*syscall.Stat_t)
 	owner, group = differing(owner, a.Uid, b.Uid), differing(group, a.Gid, b.Gid)
-	mode := was.Mode().Perm() | 0o700
-	if owner >= 0 || group >= 0 || mode != is.Mode().Perm() {
+	mode := DirModeOf(was) | 0o700
+	if owner >= 0 || group >= 0 || mode != DirModeOf(is) {
 		if err := to.SetAttrs(owner, group, mode); err != nil {
 			return fmt.Errorf("keep the owner and mode of the directory: %w", err)
 		}

@@ -45,7 +45,7 @@ type Dir interface {
 	Open(name string, flag int, mode fs.FileMode) (File, error)
 	OpenLocked(name string, flag int, mode fs.FileMode) (File, error) // ErrBusy: another process has the lock
 	OpenDir(name string) (Dir, error)
-	Mkdir(name string, mode fs.FileMode) error
+	Mkdir(name string, mode fs.FileMode) error // the mode may have the sticky bit
 	Rename(name string, to Dir, as string) error
 	Exchange(name string, to Dir, as string) error // swaps the two; errors.ErrUnsupported
 	Link(name string, to Dir, as string) error
@@ -54,7 +54,8 @@ type Dir interface {
 	Remove(name string) error
 	RemoveAll(name string) error
 	// SetAttrs sets owner and mode of the directory; -1 leaves the owner or group. A setgid bit from the directory above
-	// stays, so that what is made below belongs to the same group.
+	// stays, so that what is made below belongs to the same group. A service that may not set that bit then cannot set the
+	// sticky bit either, so give that to Mkdir too.
 	SetAttrs(owner, group int, mode fs.FileMode) error
 	Touch(name string, at time.Time) error // sets a modification time; "." is the directory itself
 	Sync() error                           // makes the names in it durable
@@ -190,7 +191,17 @@ func (d osDir) Close() error {
 }
 
 func (d osDir) Mkdir(name string, mode fs.FileMode) error {
-	return d.at().Mkdir(d.disk.NameOnDisk(name), mode)
+	if mode&fs.ModeSticky == 0 {
+		return d.at().Mkdir(d.disk.NameOnDisk(name), mode)
+	}
+	fd, err := d.descriptor() // os.Root refuses that bit
+	if err != nil {
+		return err
+	}
+	if err := unix.Mkdirat(fd, d.disk.NameOnDisk(name), uint32(mode.Perm())|unix.S_ISVTX); err != nil {
+		return &fs.PathError{Op: "mkdir", Path: name, Err: err}
+	}
+	return nil
 }
 
 func (d osDir) Touch(name string, at time.Time) error {
@@ -243,13 +254,10 @@ func (d osDir) SetAttrs(owner, group int, mode fs.FileMode) error {
 		}
 		shared := info.Mode() & fs.ModeSetgid
 		err = SetAttrs(f, owner, group, mode|shared)
-		if shared == 0 || !errors.Is(err, fs.ErrPermission) {
-			return err
+		if shared != 0 && errors.Is(err, fs.ErrPermission) {
+			err = setModeByACL(f, mode)
 		}
-		if mode&fs.ModeSticky != 0 { // an ACL cannot set this bit, which protects the files and so matters more than setgid
-			return f.Chmod(mode)
-		}
-		return setModeByACL(f, mode)
+		return err
 	})
 }
 

@@ -31,17 +31,25 @@ func refuseSetgid(t *testing.T) {
 	}
 }
 
-func TestDirectoryGetsItsStickyBitWhereSetgidIsRefused(t *testing.T) {
+func TestDirectoryGetsBothBitsWhereSetgidIsRefused(t *testing.T) {
 	path := t.TempDir()
 	if err := os.Chmod(path, fs.ModeSetgid|0o755); err != nil {
 		t.Fatal(err)
 	}
-	dir, err := OS{}.OpenDir(path)
+	up, err := OS{}.OpenDir(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer up.Close()
+	refuseSetgid(t)
+	if err := up.Mkdir("shared", fs.ModeSticky|0o500); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := up.OpenDir("shared")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dir.Close()
-	refuseSetgid(t)
 	if err := dir.SetAttrs(-1, -1, fs.ModeSticky|0o777); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +57,7 @@ func TestDirectoryGetsItsStickyBitWhereSetgidIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Mode() != fs.ModeDir|fs.ModeSticky|0o777 {
+	if info.Mode() != fs.ModeDir|fs.ModeSetgid|fs.ModeSticky|0o777 {
 		t.Errorf("its mode is %v", info.Mode())
 	}
 }

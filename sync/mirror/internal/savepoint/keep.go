@@ -200,7 +200,7 @@ func (p *Point) keep(r Root, t *tree.Tree, path string) (kind, error) {
 		return nothing, err
 	case info.IsDir():
 		owner := info.Sys().(*syscall.Stat_t)
-		e.Kind, e.Mode, e.UID, e.GID = directory, info.Mode().Perm(), int(owner.Uid), int(owner.Gid)
+		e.Kind, e.Mode, e.UID, e.GID = directory, fsys.DirModeOf(info), int(owner.Uid), int(owner.Gid)
 	default:
 		e.Kind, e.Saved, e.Inode, e.Modified = file, layout.RandomHex(8), fsys.Inode(info), info.ModTime().UnixNano()
 		if err := t.Save(path, p.files, e.Saved); err != nil {

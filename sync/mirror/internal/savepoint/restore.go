@@ -242,7 +242,7 @@ func (r *restorer) isBack(e entry, now fs.FileInfo) bool {
 const unfinishedMode = 0o500
 
 func makeDir(above fsys.Dir, e entry) error {
-	if err := above.Mkdir(layout.Name(e.Path), unfinishedMode); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := above.Mkdir(layout.Name(e.Path), unfinishedMode|e.Mode&fs.ModeSticky); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	dir, err := tree.OpenDir(above, layout.Name(e.Path))

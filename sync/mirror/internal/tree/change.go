@@ -123,12 +123,17 @@ func (t *Tree) addName(by func(fsys.Dir, string, fsys.Dir, string) error, from, 
 }
 
 // MakeDir makes one directory with the mirror's mode and owner. Its parent exists. It is no error if it exists already.
-func (t *Tree) MakeDir(dir string) error {
+func (t *Tree) MakeDir(dir string) error { return t.MakeDirFor(dir, 0) }
+
+// MakeDirFor is MakeDir for a directory that will get another mode. It has the sticky bit of that mode from the start; see
+// fsys.Dir.SetAttrs.
+func (t *Tree) MakeDirFor(dir string, later fs.FileMode) error {
+	sticky := later & fs.ModeSticky
 	up, err := t.Open(layout.Parent(dir))
 	if err != nil {
 		return err
 	}
-	err = up.Mkdir(layout.Name(dir), unfinishedMode)
+	err = up.Mkdir(layout.Name(dir), unfinishedMode|sticky)
 	if errors.Is(err, fs.ErrExist) {
 		_, err = t.Open(dir)
 		return err
@@ -141,7 +146,7 @@ func (t *Tree) MakeDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return d.SetAttrs(t.owner, t.group, DirMode)
+	return d.SetAttrs(t.owner, t.group, DirMode|sticky)
 }
 
 // IsPlainDir reports whether a directory has the mode, owner and attributes that MakeDir would give it. Then nothing is lost if it
@@ -218,16 +223,15 @@ func (t *Tree) DirsAbove(paths []string) map[string]plan.Attrs {
 	return dirs
 }
 
-// dirAttrsOf includes the sticky bit: without it, everyone who may write to a directory could replace the mirror's files there.
 func dirAttrsOf(info fs.FileInfo) plan.Attrs {
 	attrs := attrsOf(info)
-	attrs.Mode |= info.Mode() & fs.ModeSticky
+	attrs.Mode = fsys.DirModeOf(info)
 	return attrs
 }
 
 // MakeDirWith makes a directory unless it exists, and sets its mode and owner.
 func (t *Tree) MakeDirWith(dir string, attrs plan.Attrs) error {
-	if err := t.MakeDir(dir); err != nil {
+	if err := t.MakeDirFor(dir, attrs.Mode); err != nil {
 		return err
 	}
 	made, err := t.Open(dir)

@@ -25,7 +25,11 @@ func (t *Tree) MakeStagingDirs(dir string, files *Tree, replaces bool) error {
 	if err := t.MakeStagingDirs(layout.Parent(dir), files, replaces); err != nil {
 		return err
 	}
-	if err := t.MakeDir(at); err != nil {
+	var sticky fs.FileMode
+	if info, err := files.Lstat(dir); err == nil && replaces {
+		sticky = info.Mode() & fs.ModeSticky
+	}
+	if err := t.MakeDirFor(at, sticky); err != nil {
 		return err
 	}
 	up, err := files.Open(layout.Parent(dir))
@@ -40,7 +44,7 @@ func (t *Tree) MakeStagingDirs(dir string, files *Tree, replaces bool) error {
 		return err
 	}
 	defer model.Close() //nolint:errcheck // opened for reading
-	if err := t.inheritFrom(model, at); err != nil || !replaces {
+	if err := t.inheritFrom(model, at, sticky); err != nil || !replaces {
 		return err
 	}
 	made, err := t.Open(at)
@@ -114,13 +118,13 @@ func (t *Tree) copyStaged(path string) error {
 
 // inheritFrom replaces an empty directory by one that was made in model, if model passes on something else. Setting the attributes
 // would not do: a service may not set the setgid bit, nor a user a group of others.
-func (t *Tree) inheritFrom(model fsys.Dir, dir string) error {
+func (t *Tree) inheritFrom(model fsys.Dir, dir string, sticky fs.FileMode) error {
 	made, err := t.Open(dir)
 	if err != nil || fsys.InheritanceOf(made) == fsys.InheritanceOf(model) {
 		return err
 	}
 	temp := layout.TempName()
-	if err := model.Mkdir(temp, 0o700); err != nil {
+	if err := model.Mkdir(temp, 0o700|sticky); err != nil {
 		return nil //nolint:nilerr // no file can be put there either, and only such a file has to fail
 	}
 	_, err = t.RemoveDir(dir)
@@ -132,5 +136,5 @@ func (t *Tree) inheritFrom(model fsys.Dir, dir string) error {
 		t.MarkUnsynced(dir)
 		return nil
 	}
-	return errors.Join(err, model.Remove(temp), t.MakeDir(dir)) // as above: model is on another mount
+	return errors.Join(err, model.Remove(temp), t.MakeDirFor(dir, sticky)) // as above: model is on another mount
 }
