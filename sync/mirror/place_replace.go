@@ -33,7 +33,7 @@ func (pl *placer) putInPlace(f staged) error {
 		err = pl.dir.files().ReplaceObserved(f.item, f.temp)
 	}
 	if errors.Is(err, tree.ErrEditAside) {
-		err = errors.Join(err, pl.keeper.keepAside(f))
+		pl.keeper.keepAside(f.temp, f.item.Path)
 	}
 	if errors.Is(err, tree.ErrChanged) {
 		pl.settler.wait(f.item.Path, 0) // an edit: look again
@@ -50,6 +50,11 @@ func (pl *placer) removeFile(i plan.Item) error {
 		return pl.dir.files().Remove(i.Path)
 	}
 	err := pl.dir.files().RemoveObserved(i)
+	if errors.Is(err, tree.ErrEditAside) {
+		temp := layout.Join(layout.Parent(i.Path), layout.RemovedName(i.Path))
+		pl.keeper.keepAside(temp, i.Path)
+		_ = pl.dir.files().Discard(temp) // the sweep will find it
+	}
 	if errors.Is(err, tree.ErrChanged) {
 		pl.settler.wait(i.Path, 0)
 	}

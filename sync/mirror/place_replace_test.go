@@ -2,15 +2,17 @@ package mirror
 
 import (
 	"errors"
+	"maps"
 	"os"
-	"path/filepath"
-	"slices"
 	"testing"
+	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
 )
 
-// busyDisk lets somebody act in the root before and after the exchanges of files. Each step is taken once.
+// busyDisk lets somebody act in the root before and after a file is exchanged or set aside. Each step is taken once.
 type busyDisk struct {
 	fsys.OS
 	root  string
@@ -51,7 +53,10 @@ func (d busyDir) Exchange(name string, to fsys.Dir, as string) error {
 }
 
 func (d busyDir) Rename(name string, to fsys.Dir, as string) error {
-	return d.Dir.Rename(name, plainDir(to), as)
+	if as != layout.RemovedName(name) {
+		return d.Dir.Rename(name, plainDir(to), as)
+	}
+	return errors.Join(d.disk.step(), d.Dir.Rename(name, plainDir(to), as), d.disk.step())
 }
 
 func (d busyDir) Link(name string, to fsys.Dir, as string) error {
@@ -75,56 +80,75 @@ func TestNoEditIsLostWhileAFileIsReplaced(t *testing.T) {
 		_, err = f.WriteString(" and more")
 		return errors.Join(err, f.Close())
 	}
+	first := map[string]string{"a": "first edit"}
 	for name, c := range map[string]struct {
 		during, after action
 		files         map[string]string
-		kept          []string
+		kept          map[string]string
 	}{
-		"nothing":           {nothing, nothing, map[string]string{"a": "first edit"}, nil},
-		"saved in place":    {save, nothing, map[string]string{"a": "second edit"}, []string{"first edit"}},
-		"saved by a rename": {saveByRename, nothing, map[string]string{"a": "second edit"}, []string{"first edit"}},
-		"appended":          {add, nothing, map[string]string{"a": "new and more"}, []string{"first edit"}},
+		"nothing":           {nothing, nothing, first, nil},
+		"saved in place":    {save, nothing, map[string]string{"a": "second edit"}, first},
+		"saved by a rename": {saveByRename, nothing, map[string]string{"a": "second edit"}, first},
+		"appended":          {add, nothing, map[string]string{"a": "new and more"}, first},
 		"moved":             {move, nothing, map[string]string{"a": "first edit", "a.old": "new"}, nil},
-		"removed and saved": {os.Remove, save, map[string]string{"a": "second edit"}, []string{"first edit"}},
+		"removed and saved": {os.Remove, save, map[string]string{"a": "second edit"}, first},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := pushBench(t, ModeBoth)
+			b := busyBench(t)
 			b.src.write(put("/p/a", "old"))
 			b.push()
 			b.src.write(put("/p/a", "new"))
 			file := b.path("a")
-			steps := []func() error{
+			kept := b.onceWhileBusy(
 				func() error { return os.WriteFile(file, []byte("first edit"), 0o644) },
 				func() error { return c.during(file) },
 				func() error { return nil },
 				func() error { return c.after(file) },
-			}
-			m := b.twoWay()
-			m.disk = busyDisk{root: b.dir, steps: &steps}
-			if err := m.Once(t.Context()); err != nil && !errors.Is(err, ErrIncomplete) {
-				t.Fatal(err)
-			}
+			)
 			b.expect(c.files)
-			if kept := keptContents(t, m.Status().Replaced); !slices.Equal(kept, c.kept) {
+			if !maps.Equal(kept, c.kept) {
 				t.Errorf("kept: %q, want %q", kept, c.kept)
 			}
 		})
 	}
 }
 
-// keptContents returns what the files in a directory of replaced files hold.
-func keptContents(t *testing.T, dir string) (contents []string) {
-	t.Helper()
-	if dir == "" {
+func TestNoEditIsLostWhileAFileIsRemoved(t *testing.T) {
+	t.Parallel()
+	b := busyBench(t)
+	b.src.write(put("/p/a", "old"), put("/p/b", "stays"))
+	b.push()
+	b.src.write(del("/p/a"))
+	kept := b.onceWhileBusy(
+		func() error { return os.WriteFile(b.path("a"), []byte("first edit"), 0o644) },
+		func() error { return os.WriteFile(b.path("a"), []byte("second edit"), 0o644) },
+	)
+	b.expect(map[string]string{"a": "second edit", "b": "stays"})
+	if !maps.Equal(kept, map[string]string{"a": "first edit"}) {
+		t.Errorf("kept: %q", kept)
+	}
+}
+
+// busyBench has a source whose versions are older than any edit, so that an edit also wins if the mirror gets to a second pass.
+func busyBench(t *testing.T) *bench {
+	b := pushBench(t, ModeBoth)
+	b.src.clock, b.src.hlc = false, record.NewHLC(time.Now().Add(-time.Minute))
+	return b
+}
+
+// onceWhileBusy runs a two-way mirror on a busyDisk, and returns the replaced files that it has kept.
+func (b *bench) onceWhileBusy(steps ...func() error) map[string]string {
+	b.t.Helper()
+	m := b.twoWay()
+	m.disk = busyDisk{root: b.dir, steps: &steps}
+	if err := m.Once(b.t.Context()); err != nil && !errors.Is(err, ErrIncomplete) {
+		b.t.Fatal(err)
+	}
+	if m.Status().Replaced == "" {
 		return nil
 	}
-	entries, err := os.ReadDir(dir)
-	must(t, err)
-	for _, e := range entries {
-		text, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		must(t, err)
-		contents = append(contents, string(text))
-	}
-	return contents
+	kept, err := readTree(m.Status().Replaced)
+	must(b.t, err)
+	return kept
 }

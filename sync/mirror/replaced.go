@@ -111,17 +111,23 @@ func (k *keeper) keepRemoved(items []plan.Item) (rest []plan.Item, err error) {
 	return rest, kept.Sync()
 }
 
-// keepAside keeps an edit that has the temporary name of a staged file; see tree.ErrEditAside. It keeps that name too, as the
-// pass may have kept another file of the path.
-func (k *keeper) keepAside(f staged) error {
-	kept := tree.Of(nil)
-	defer kept.Close()
-	if err := k.save(k.dir.files(), kept, savedFile{path: f.temp, item: f.item.Path}); err != nil {
-		return err
+// keepAside keeps the edit of a path that has only a temporary name; see tree.ErrEditAside. It gets a directory of its own, as the
+// pass may have kept another file of that path.
+func (k *keeper) keepAside(temp, path string) {
+	name := k.state.NewReplaced()
+	dir, err := k.state.Make(name)
+	if err == nil {
+		kept := tree.Of(dir)
+		defer kept.Close()
+		err = errors.Join(k.dir.files().Save(temp, kept, path), kept.Sync())
 	}
-	k.o.Log.Warn("a file was edited twice while the mirror replaced it, the earlier edit is kept", "dir", k.o.Dir, "path", f.item.Path,
-		"kept_as", k.state.Path(k.name)+"/"+f.temp)
-	return kept.Sync()
+	if err != nil {
+		k.o.Log.Error("a file was edited twice while the mirror changed it, the earlier edit is lost", "dir", k.o.Dir, "path", path, "error", err)
+		return
+	}
+	keptIn := k.state.Path(name)
+	k.o.Log.Warn("a file was edited twice while the mirror changed it, the earlier edit is kept", "dir", k.o.Dir, "path", path, "kept_in", keptIn)
+	k.board.set(func(st *Status) { st.Replaced = keptIn })
 }
 
 func notKept(err error) error {

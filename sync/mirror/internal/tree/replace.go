@@ -13,7 +13,7 @@ import (
 )
 
 // ReplaceObserved puts a staged file in place of the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by
-// now, which stays. The caller then discards temp, unless the error is also ErrEditAside.
+// now, which stays; perhaps with ErrEditAside. After an error the caller discards temp.
 func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 	a, b, err := t.openParents(temp, i.Path)
 	if err != nil {
@@ -48,7 +48,7 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 	return a.Remove(layout.Name(temp))
 }
 
-// ErrEditAside says that the temporary path has somebody's edit, and no longer the staged file.
+// ErrEditAside says that somebody's edit has only a temporary name. The caller should save it before that is discarded.
 var ErrEditAside = errors.New("an edit could not keep its name")
 
 // putBack gives an edit its name again, which the staged file has had for a moment. What was saved in that moment is a later edit, and
@@ -109,7 +109,7 @@ func (t *Tree) Rewrite(path string, content []byte) error {
 }
 
 // RemoveObserved removes the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by now, which stays;
-// fs.ErrNotExist.
+// perhaps with ErrEditAside, for layout.RemovedName; fs.ErrNotExist.
 func (t *Tree) RemoveObserved(i plan.Item) error {
 	d, err := t.Open(layout.Parent(i.Path))
 	if err != nil {
@@ -125,8 +125,11 @@ func (t *Tree) RemoveObserved(i plan.Item) error {
 		return d.Remove(temp)
 	}
 	err = errors.Join(ErrChanged, err)
-	if back := d.Link(temp, d, layout.Name(i.Path)); back == nil || errors.Is(back, fs.ErrExist) {
-		return errors.Join(err, d.Remove(temp)) // back, or edited once more meanwhile
+	switch back := d.Link(temp, d, layout.Name(i.Path)); {
+	case back == nil:
+		return errors.Join(err, d.Remove(temp))
+	case errors.Is(back, fs.ErrExist): // edited once more meanwhile
+		return errors.Join(err, ErrEditAside)
 	}
 	return errors.Join(err, d.Rename(temp, d, layout.Name(i.Path))) // a directory has no second name
 }
