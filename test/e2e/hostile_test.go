@@ -40,6 +40,7 @@ type liar struct {
 	wanted  *record.Want
 	told    chan record.Answer
 	asked   map[record.PublicKey]bool
+	heard   map[record.PublicKey]bool
 }
 
 // offer hands a policy on.
@@ -62,11 +63,12 @@ func (l *liar) Policies() [][]byte {
 	return append(slices.Clone(l.texts), l.Store.Policies()...)
 }
 
-// ask wants one entry of every peer, whatever its store says, and gives their answers.
+// ask wants one entry of every peer, whatever its store says, and gives the first answer of each: the store may ask for it too.
 func (l *liar) ask(w record.Want) <-chan record.Answer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wanted, l.told, l.asked = &w, make(chan record.Answer, 8), map[record.PublicKey]bool{}
+	l.wanted, l.told = &w, make(chan record.Answer, 8)
+	l.asked, l.heard = map[record.PublicKey]bool{}, map[record.PublicKey]bool{}
 	return l.told
 }
 
@@ -87,7 +89,8 @@ func (l *liar) Answered(ctx context.Context, from record.PublicKey, wants []reco
 			l.answers[a.Status] = map[record.Want]bool{}
 		}
 		l.answers[a.Status][wants[i]] = true
-		if l.wanted != nil && wants[i] == *l.wanted {
+		if l.wanted != nil && wants[i] == *l.wanted && !l.heard[from] {
+			l.heard[from] = true
 			l.told <- a
 		}
 	}
