@@ -12,7 +12,7 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 )
 
-// busyDisk lets somebody act in the root before and after a file is exchanged or set aside. Each step is taken once.
+// busyDisk lets somebody act below the root before and after a file is exchanged or set aside. Each step is taken once.
 type busyDisk struct {
 	fsys.OS
 	root  string
@@ -24,7 +24,7 @@ func (d busyDisk) OpenDir(path string) (fsys.Dir, error) {
 	if path != d.root {
 		return dir, err
 	}
-	return busyDir{dir, d}, err
+	return busyDir{dir, d, "."}, err
 }
 
 func (d busyDisk) step() error {
@@ -39,6 +39,15 @@ func (d busyDisk) step() error {
 type busyDir struct {
 	fsys.Dir
 	disk busyDisk
+	path string // below the root
+}
+
+func (d busyDir) OpenDir(name string) (fsys.Dir, error) {
+	dir, err := d.Dir.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return busyDir{dir, d.disk, layout.Join(d.path, name)}, nil
 }
 
 func plainDir(d fsys.Dir) fsys.Dir {
@@ -53,7 +62,7 @@ func (d busyDir) Exchange(name string, to fsys.Dir, as string) error {
 }
 
 func (d busyDir) Rename(name string, to fsys.Dir, as string) error {
-	if as != layout.RemovedName(name) {
+	if as != layout.RemovedName(layout.Join(d.path, name)) {
 		return d.Dir.Rename(name, plainDir(to), as)
 	}
 	return errors.Join(d.disk.step(), d.Dir.Rename(name, plainDir(to), as), d.disk.step())
@@ -116,17 +125,22 @@ func TestNoEditIsLostWhileAFileIsReplaced(t *testing.T) {
 
 func TestNoEditIsLostWhileAFileIsRemoved(t *testing.T) {
 	t.Parallel()
-	b := busyBench(t)
-	b.src.write(put("/p/a", "old"), put("/p/b", "stays"))
-	b.push()
-	b.src.write(del("/p/a"))
-	kept := b.onceWhileBusy(
-		func() error { return os.WriteFile(b.path("a"), []byte("first edit"), 0o644) },
-		func() error { return os.WriteFile(b.path("a"), []byte("second edit"), 0o644) },
-	)
-	b.expect(map[string]string{"a": "second edit", "b": "stays"})
-	if !maps.Equal(kept, map[string]string{"a": "first edit"}) {
-		t.Errorf("kept: %q", kept)
+	for name, file := range map[string]string{"in the root": "a", "in a subdirectory": "d/a"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := busyBench(t)
+			b.src.write(put("/p/"+file, "old"), put("/p/b", "stays"))
+			b.push()
+			b.src.write(del("/p/" + file))
+			kept := b.onceWhileBusy(
+				func() error { return os.WriteFile(b.path(file), []byte("first edit"), 0o644) },
+				func() error { return os.WriteFile(b.path(file), []byte("second edit"), 0o644) },
+			)
+			b.expect(map[string]string{file: "second edit", "b": "stays"})
+			if !maps.Equal(kept, map[string]string{file: "first edit"}) {
+				t.Errorf("kept: %q", kept)
+			}
+		})
 	}
 }
 
