@@ -24,9 +24,10 @@ type viewBench struct {
 	m    *Mirror
 	stop func()
 
-	mu      sync.Mutex
-	hasView bool
-	runs    []string // "view", or the command and the live file a
+	mu         sync.Mutex
+	hasView    bool
+	acceptsAll bool     // the check passes whatever the file has
+	runs       []string // "view", or the command and the live file a
 }
 
 // withoutViews runs a test on such a host, whose mirror has put "good" into the file a.
@@ -63,7 +64,7 @@ func (b *viewBench) command(_ context.Context, c trigger.Command, _ []byte, _ []
 	}
 	live, _ := os.ReadFile(b.path("a"))
 	b.runs = append(b.runs, c.Args[0]+" "+string(live))
-	if strings.Contains(string(live), "bad") {
+	if strings.Contains(string(live), "bad") && !b.acceptsAll {
 		return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
 	}
 	return trigger.Result{}
@@ -142,6 +143,44 @@ func TestRefusalWithoutAViewIsRetriedOnceAMinute(t *testing.T) {
 			b.expectRefusal()
 		}
 	})
+}
+
+// The check may need the files of another service of the same trial, and the manager waits only seconds for those.
+func TestRefusalWithoutAViewIsRetriedSoonerDuringATrial(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.refuseInTrial()
+		b.mu.Lock()
+		b.acceptsAll = true
+		b.mu.Unlock()
+		b.took(5 * time.Second)
+		if trial, err := StateDir(b.state).Trial(); err != nil || trial.Verdict.Result != progress.ResultPassed {
+			b.t.Errorf("the settings have not passed: %+v, %v", trial, err)
+		}
+		b.expect(map[string]string{"a": "bad"})
+	})
+}
+
+func TestRefusalWithoutAViewIsHeldAgainAfterATrial(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		b.refuseInTrial()
+		must(b.t, StateDir(b.state).DropSavepoint())
+		if runs := b.took(50 * time.Second); len(runs) > 0 {
+			b.t.Errorf("the refused file was live again: %q", runs)
+		}
+	})
+}
+
+// refuseInTrial restarts the mirror with its settings on trial, and with a change that the check refuses.
+func (b *viewBench) refuseInTrial() {
+	b.t.Helper()
+	b.stop()
+	must(b.t, StateDir(b.state).Save(false))
+	b.src.write(put("/p/a", "bad"))
+	b.restart()
+	b.took(2 * time.Second)
+	b.expectRefusal()
 }
 
 func TestCheckInPlaceIsRetriedSooner(t *testing.T) {

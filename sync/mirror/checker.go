@@ -61,7 +61,9 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 	}
 	again := c.stepper.NewRefusal("", progress.FailureCheck)
 	again.Why = c.commands.liveRefusals.why(again)
-	if again.Why != "" && c.stepper.Repeats() && !c.once { // to call Once is to ask for another try
+	// To call Once is to ask for another try. A trial of the settings waits only seconds for the files of another service.
+	triesAgain := c.once || c.commands.settings.undecided()
+	if again.Why != "" && c.stepper.Repeats() && !triesAgain {
 		return c.stepper.Refuse(again, journal.Record{})
 	}
 	c.o.Log.Info("a change is checked in place, because the check has no private view", "dir", c.o.Dir, "cause", noView)

@@ -9,7 +9,7 @@ import (
 )
 
 // A change that is checked in place for lack of a view is live for a moment, although nobody has set Options.CheckInPlace. So a retry
-// only asks for a view again, and repeats the refusal, until liveRetry has passed.
+// only asks for a view again, and repeats the refusal, until liveRetry has passed. A trial of the settings is exempt; see checkStaged.
 
 // liveRetry is the least time between two checks in place of one such change.
 const liveRetry = time.Minute
