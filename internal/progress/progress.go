@@ -4,6 +4,7 @@ package progress
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -41,6 +42,20 @@ type Progress struct {
 
 // HeldBack stands in a Fault before the name of the host that has stopped a change. It is part of the protocol between agents.
 const HeldBack = "held back: "
+
+// CutOutput splits the reason of a host that is held back, "web1 stopped it: CAUSE (step 1 of 3, /web/a): OUTPUT". Only hosts of 0.8.0 and
+// earlier add the output of the command that has failed, which may be secret.
+func CutOutput(text string) (reason, output string) {
+	step := strings.Index(text, " (step ")
+	if step < 0 {
+		return text, ""
+	}
+	detail, output, found := strings.Cut(text[step:], "): ")
+	if !found {
+		return text, ""
+	}
+	return text[:step] + detail + ")", output
+}
 
 // WaitsForTurn begins the reason of a host that waits for its wave. It is part of the protocol between agents.
 const WaitsForTurn = "it waits for its turn"

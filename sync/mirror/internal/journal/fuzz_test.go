@@ -30,7 +30,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add([]byte("00000000 {}\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		l := newState()
-		size, err := readLines(bytes.NewReader(data), l)
+		size, _, err := readLines(bytes.NewReader(data), l)
 		if size < 0 || size > int64(len(data)) {
 			t.Fatalf("%d of %d bytes are valid", size, len(data))
 		}
@@ -42,7 +42,7 @@ func FuzzJournal(f *testing.F) {
 			t.Fatal(err)
 		}
 		again := newState()
-		if n, err := readLines(&short, again); err != nil || n == 0 {
+		if n, _, err := readLines(&short, again); err != nil || n == 0 {
 			t.Fatalf("rewritten: %d bytes, %v", n, err)
 		}
 		again.Seq = l.Seq // the next line is numbered above all that is due

@@ -113,7 +113,7 @@ func (j *Journal) load(d fsys.FS) error {
 	}
 	j.file = f
 	j.state = newState()
-	good, err := readLines(f, j.state)
+	good, quotes, err := readLines(f, j.state)
 	if errors.Is(err, errDamaged) {
 		aside := fmt.Sprintf("%s.damaged-%d", j.name, time.Now().Unix())
 		j.log.Error("mirror journal is damaged and set aside, nothing will be removed", "journal", j.path, "aside", filepath.Join(filepath.Dir(j.path), aside),
@@ -141,6 +141,12 @@ func (j *Journal) load(d fsys.FS) error {
 	if err := j.flush(); err != nil {
 		return err
 	}
+	if quotes {
+		if err := j.rewrite(); err != nil { // the mirror must start on a full disk, too
+			j.log.Warn("the mirror journal has the output of a command of another host, and is rewritten with its next record", "journal", j.path, "error", err)
+			j.broken = true
+		}
+	}
 	if good > 0 {
 		return j.dir.Sync()
 	}
@@ -148,30 +154,33 @@ func (j *Journal) load(d fsys.FS) error {
 }
 
 // readLines applies the lines to the state and returns the length of the valid ones. It leaves out a bad line at the very
-// end; if others follow it, the error is errDamaged.
-func readLines(r io.Reader, l *state) (good int64, err error) {
+// end; if others follow it, the error is errDamaged. Quotes reports whether a line has a text that Stop.dropOutputs keeps out of the state.
+func readLines(r io.Reader, l *state) (good int64, quotes bool, err error) {
 	in := bufio.NewReaderSize(r, 16<<10)
 	for {
 		raw, err := in.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return good, nil // a line without its end, or none
+			return good, quotes, nil // a line without its end, or none
 		}
 		if err != nil {
-			return good, err
+			return good, quotes, err
 		}
 		text, ok := checkLine(raw)
 		if !ok {
 			if _, err := in.Peek(1); errors.Is(err, io.EOF) {
-				return good, nil
+				return good, quotes, nil
 			}
-			return good, errDamaged
+			return good, quotes, errDamaged
 		}
 		n, err := parseLine(text)
 		if err != nil {
-			return good, err
+			return good, quotes, err
+		}
+		if n.Stop != nil && n.Stop.dropOutputs() {
+			quotes = true
 		}
 		if err := l.apply(n); err != nil {
-			return good, fmt.Errorf("%w: %w", errDamaged, err)
+			return good, quotes, fmt.Errorf("%w: %w", errDamaged, err)
 		}
 		good += int64(len(raw))
 	}
@@ -442,7 +451,7 @@ func (j *Journal) peek(d fsys.FS, path string) error {
 		return err
 	}
 	defer f.Close() //nolint:errcheck // read only
-	_, err = readLines(f, j.state)
+	_, _, err = readLines(f, j.state)
 	return err
 }
 

@@ -1,6 +1,10 @@
 package journal
 
-import "maps"
+import (
+	"maps"
+
+	"syncagent/internal/progress"
+)
 
 // Stop says that a change was refused, here or on another host, and which values with a TTL are stopped. Others with a TTL are tried
 // without it. It ends when nothing that is stopped is left. The zero value is none.
@@ -19,6 +23,18 @@ type StoppedValue struct {
 	Suspect bool `json:"suspect,omitempty"`
 	// Apart, without a Version, says that the value was refused together with other writes, and has yet to be tried with fewer.
 	Apart bool `json:"apart,omitempty"`
+}
+
+// dropOutputs takes out what a command of another host has printed, and reports whether there was any. Releases up to 0.8.0 recorded that
+// with the reason. It may quote a secret, and no erasure looks for it here.
+func (s *Stop) dropOutputs() (found bool) {
+	for path, v := range s.Values {
+		if reason, output := progress.CutOutput(v.Held); output != "" {
+			v.Held, found = reason, true
+			s.Values[path] = v
+		}
+	}
+	return found
 }
 
 // Stop returns a copy of what SetStop has recorded. Its map is not nil.
