@@ -148,7 +148,7 @@ func TestG14_HostThatTriedNothingCountsForNothing(t *testing.T) {
 	stoppedAtOneHost(t, agents[3:])
 }
 
-// The hosts that hold a change back say which file, host and step stopped it, and what the check printed only if they may. They keep
+// The hosts that hold a change back say which file, host and step stopped it, and never what the check printed. They keep
 // holding it when that host is off and they start again, and do not wait for it with the repair.
 func TestG14_StoppedChangeOutlivesItsHost(t *testing.T) {
 	testslow.Mark(t)
@@ -160,13 +160,9 @@ func TestG14_StoppedChangeOutlivesItsHost(t *testing.T) {
 			agents[0].mustPut("/certs/a", "bad secret")
 			first, others := stoppedAtOneHost(t, agents)
 			other := others[0]
-			why := ""
-			eventually(t, "the reason is complete", func() bool { // the output may come with the next answer
-				why = other.status().GetMirrors()[0].GetLastError()
-				return !share || strings.Contains(why, "bad secret")
-			})
+			why := other.status().GetMirrors()[0].GetLastError()
 			if !strings.Contains(why, first.config.Name+" stopped it: ") || !strings.Contains(why, "(step 1 of 2, /certs/a)") ||
-				strings.Contains(why, "bad secret") != share {
+				strings.Contains(why, "bad secret") {
 				t.Errorf("%s", why)
 			}
 			first.stop()

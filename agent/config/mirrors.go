@@ -80,8 +80,8 @@ type ChangeConfig struct {
 	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
 	// how long a wave must run without errors before the next one starts, and how long the probe must pass
 	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
-	// with waves: let waiting hosts show the output of a command that failed here; it may contain secrets
-	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show the output of the command that refused a change"`
+	// with waves: let --wait and `hosts PATH` show the output of a command that failed here; it may contain secrets
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let --wait and hosts PATH show the output of the command that refused a change"`
 	// the hosts that name this prefix run their commands one at a time, and only while all of them answer (docs/restart-lock.md)
 	RestartLock string `yaml:"restart_lock" is:"lock" modes:"pull both" example:"/locks/etcd" flag:"run commands one host at a time, among the hosts that name this <PREFIX>"`
 }

@@ -72,7 +72,6 @@ type waveGate struct {
 	divisible  bool             // that change isDivisible
 	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
 	reviewed   time.Time        // see reviewHolds
-	outputs    sync.Map         // wave.ID -> what that host's command printed
 	passes     passes           // of that change
 
 	mu     sync.Mutex
@@ -91,7 +90,7 @@ type waveGate struct {
 // decision is the result of a look.
 type decision struct {
 	mirror.Turn
-	brief     string // Why without the files and the output, which not every host may read
+	brief     string // Why without the files, which not every host may read
 	blocker   wave.Blocker
 	heldBy    wave.Blocker // with Held: see heldValue.By
 	unused    bool         // its turn has come, but another mirror of this host holds a part of the write

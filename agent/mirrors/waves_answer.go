@@ -114,7 +114,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if len(mirrors) > 0 {
 		s.waves.askers.note(s.waves.place(asker))
 	}
-	a, refuser, err := s.weigh(asked, mirrors)
+	a, _, err := s.weigh(asked, mirrors)
 	if err == nil {
 		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves())
 	}
@@ -131,9 +131,6 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	m := messageOf(a.Answer)
 	m.Passed = a.passed
 	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
-	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
-		m.Output = refuser.output()
-	}
 	if follower := q.GetFollower(); follower != nil {
 		m.Signature = s.waves.sign(m, digest, follower)
 		m.News = s.waves.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
@@ -184,13 +181,4 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	}
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
 	return withOtherParts(own, other.Answer), err
-}
-
-// output returns the end of what the command printed that failed.
-func (s *state) output() string {
-	text := s.status.GetLastOutput()
-	if t := failedTrigger(s.triggers); t != nil {
-		text = t.GetLastOutput()
-	}
-	return oneLine(text[max(0, len(text)-maxWaveText):])
 }

@@ -112,9 +112,6 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 		return answer, false, err
 	}
 	m := report.GetWave()
-	if output := m.GetOutput(); output != "" {
-		g.outputs.Store(g.place(host), oneLine(output))
-	}
 	answer = reply{Answer: answerFrom(m, page), passed: m.GetPassed(), signatures: []*apiv1.WaveSignature{m.GetSignature()}, news: m.GetNews()}
 	return answer, m.GetNoMirror(), nil
 }

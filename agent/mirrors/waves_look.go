@@ -125,7 +125,6 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	g.turn.Recall(o)
 	g.before, g.arrived = awaited, time.Now()
 	g.waitsSince = cmp.Or(g.waitsSince, g.arrived)
-	g.outputs.Clear()
 	g.passes = passes{}
 }
 
@@ -144,11 +143,7 @@ func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awai
 	if len(awaited) > 1 {
 		files += fmt.Sprintf(" in a change of %d paths", len(awaited))
 	}
-	detail = fmt.Sprintf(" (step %d of %d, %s)", v.Step, g.Steps.Len(), files)
-	if output, ok := g.outputs.Load(v.Who); ok && v.Held {
-		detail += fmt.Sprint(": ", output)
-	}
-	return why, detail
+	return why, fmt.Sprintf(" (step %d of %d, %s)", v.Step, g.Steps.Len(), files)
 }
 
 func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }

@@ -37,6 +37,9 @@ func (s *Set) askActivity(ctx context.Context, host record.PublicKey, of []progr
 }
 
 // explain answers askActivity. The reason and the output come from the first mirror that has one.
+//
+// This is the only way in which the output of a command leaves its host. It goes to the agent of a caller, which keeps nothing of it.
+// The answers of the waves must not have it: a waiting host logs and stores its reason, and shows it to the readers of its own mirror.
 func explain(mirrors []state, paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !mayRead(path) })
 	activity := &apiv1.MirrorActivity{}
@@ -55,10 +58,10 @@ func explain(mirrors []state, paths []string, mayRead func(path string) bool) *a
 			answer.Fault = oneLine(reason)
 			quotes(m)
 		}
-		own := pathsBelow(paths, m.status.GetPrefix())
-		if len(own) == 0 || m.status.GetMode() == string(mirror.ModePush) {
+		if !m.reads(paths) || m.status.GetMode() == string(mirror.ModePush) {
 			continue
 		}
+		own := pathsBelow(paths, m.status.GetPrefix())
 		if slices.ContainsFunc(m.commands, func(prefix string) bool { return len(pathsBelow(own, prefix)) > 0 }) {
 			activity.Reloads = true
 		}
@@ -66,7 +69,7 @@ func explain(mirrors []state, paths []string, mayRead func(path string) bool) *a
 			activity.Doing = cmp.Or(activity.GetDoing(), m.doing())
 		}
 		switch {
-		case m.gate == nil || (m.last.Result != progress.ResultRefused && !m.failsInPlace()):
+		case m.gate == nil || !m.hasRefused():
 		case !m.gate.ShareOutput || !mayRead(m.scope()):
 			activity.OutputWithheld = true
 		case activity.GetOutput() == "":
@@ -75,6 +78,38 @@ func explain(mirrors []state, paths []string, mayRead func(path string) bool) *a
 		}
 	}
 	return answer
+}
+
+// output returns the end of what the command printed that failed.
+func (s *state) output() string {
+	text := s.status.GetLastOutput()
+	if t := failedTrigger(s.triggers); t != nil {
+		text = t.GetLastOutput()
+	}
+	return oneLine(text[max(0, len(text)-maxWaveText):])
+}
+
+// reads reports whether one of some paths is below the prefix of the mirror, or is read by its template, which may lie elsewhere.
+func (s *state) reads(paths []string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool { return record.Covers(s.status.GetPrefix(), p) || record.AnyCovers(s.uses, p) })
+}
+
+// hasRefused reports whether a command of the mirror has refused a change, or values that it tried beside a change that is held.
+func (s *state) hasRefused() bool {
+	besideHeld := s.word() == mirror.StateHeld && s.status.GetLastOutput() != "" // such a try leaves no verdict
+	return s.last.Result == progress.ResultRefused || s.failsInPlace() || besideHeld
+}
+
+// statesWithUses is states with what the templates of this process read. The states of services always have that.
+func (s *Set) statesWithUses() (all []state) {
+	for _, one := range s.current().list {
+		now := one.state()
+		if one.template != nil {
+			now.uses = one.template.UsedPaths()
+		}
+		all = append(all, now)
+	}
+	return append(all, s.services.states(nil)...)
 }
 
 // pathsBelow returns the paths that are at or below a prefix.

@@ -2241,7 +2241,8 @@ type HostProgress struct {
 	Triggered int64 `protobuf:"varint,10,opt,name=triggered,proto3" json:"triggered,omitempty"`
 	// Why a change waits there for other hosts, although nothing has failed; may be empty.
 	Waiting string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Only from Wait, above STAGE_STORED. Absent: the host was not asked, has not answered in time, or runs an earlier release.
+	// From Wait, above STAGE_STORED; from Rollout only for an output or a failing holder. Absent: the host was not asked, has not answered in
+	// time, or runs an earlier release.
 	Activity *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
 	// Only for a RolloutRequest with uses_of.
 	Uses          *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
@@ -10771,7 +10772,7 @@ type WaveAnswer struct {
 	Queued  bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
 	// To a question with prefixes, with the kind APART: a host that has said that it stopped a change there.
 	Obstacle *WaveObstacle `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
-	// The end of what the command printed that refused the change, if share_output allows that.
+	// Only from 0.8.0 and earlier, and never read: what the refusing command printed. MirrorActivity has it for callers.
 	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
 	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`

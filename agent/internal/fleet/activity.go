@@ -44,22 +44,26 @@ func (q *Querier) askActivity(ctx context.Context, hosts []*hostProgress, stage 
 	q.askAbout(ctx, asked[:min(len(asked), maxExplained)], timeForLastLook(ctx), about)
 }
 
-// interest is higher for a host whose answer explains more. Only one that has failed by itself has the output of a command.
+// interest is higher for a host whose answer explains more.
 func (h *hostProgress) interest() int {
 	switch {
-	case strings.Contains(h.last.Fault, progress.HeldBack):
-		return 0
+	case h.hasFailed():
+		return 2
 	case h.last.Fault == "":
 		return 1
 	}
-	return 2
+	return 0
 }
 
-// askWhyWaiting asks the hosts that are not done with a version that they have stored, without a fault.
+// hasFailed reports whether the host has a fault of its own, and is not only held back. No other host has the output of its command.
+func (h *hostProgress) hasFailed() bool {
+	return h.last.Fault != "" && !strings.Contains(h.last.Fault, progress.HeldBack)
+}
+
+// askWhyWaiting asks the hosts that are not done with a version that they have stored: why they wait, or what their failed command printed.
 func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
-	ctx = context.WithoutCancel(ctx) // a host that is off has used up the timeout
 	q.askAbout(ctx, hosts, lastAnswer, func(h *hostProgress) []progress.PathVersion {
-		if h.last.Fault != "" {
+		if h.last.Fault != "" && !h.hasFailed() {
 			return nil
 		}
 		lacking := h.mirroredUpTo(progress.StageMirrored)
@@ -69,24 +73,42 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 		return lacking
 	})
 	for _, h := range hosts {
-		if !h.activity.GetFailingHolder() { // a rollout has to know that
+		switch output := h.activity.GetOutput(); {
+		case h.hasFailed() && output != "":
+			h.waiting, h.activity = "", &apiv1.MirrorActivity{Output: output, Scope: h.activity.GetScope()}
+		case h.hasFailed():
+			h.waiting, h.activity = "", nil
+		case h.activity.GetFailingHolder(): // a rollout has to know that
+		default:
 			h.activity = nil
 		}
 	}
 }
 
-// askAbout asks each host about the paths that about returns for it, if there are any.
-func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, atMost time.Duration, about func(*hostProgress) []progress.PathVersion) {
+// askAbout asks each host about the paths that about returns for it, if there are any. A host that has failed gets more time than usual if
+// it is on a slow line or behind a relay.
+func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, usual time.Duration, about func(*hostProgress) []progress.PathVersion) {
 	ask := q.own.mirrorCalls().Activity
 	if ask == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, atMost)
-	defer cancel()
+	limitFor := func(h *hostProgress) (context.Context, context.CancelFunc) {
+		if h.hasFailed() {
+			return q.withPatience(ctx, h.key, usual)
+		}
+		return context.WithTimeout(ctx, usual)
+	}
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		if paths := about(h); len(paths) > 0 {
-			all.Go(func() { h.waiting, h.activity = ask(ctx, h.key, paths) })
+			all.Go(func() {
+				ctx, cancel := limitFor(h)
+				defer cancel()
+				h.waiting, h.activity = ask(ctx, h.key, paths)
+				if h.activity != nil && !h.hasFailed() { // it would be about another change
+					h.activity.Output = ""
+				}
+			})
 		}
 	}
 	all.Wait()

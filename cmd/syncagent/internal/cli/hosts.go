@@ -75,6 +75,7 @@ func onlyBeginsLike(p *apiv1.Peer, word string) bool {
 type ProgressTable struct {
 	UpTo      apiv1.Stage // a host that has reached it was not followed any further, so what it lacked then is unknown
 	Versions  bool        // add the column VERSION
+	Outputs   bool        // add to the problem of a host what its failed command printed
 	CauseOnce bool        // see CauseOnce; only for a terminal, because scripts may search the row of any host for the cause
 }
 
@@ -90,6 +91,10 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 		CauseOnce(problems)
 	}
 	for i, h := range hosts {
+		output := h.GetActivity().GetOutput()
+		if table.Outputs && h.GetError() != "" && !strings.Contains(problems[i].Text, output) { // hosts of 0.8.0 may have added it
+			problems[i].Text += ": " + output
+		}
 		count := func(stage apiv1.Stage, n int64) string {
 			switch {
 			case h.GetStage() == 0 && h.GetVersion() == "" && h.GetError() != "":

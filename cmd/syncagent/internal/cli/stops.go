@@ -11,7 +11,7 @@ import (
 
 // When a host stops a change in its waves, every host behind it reports the same cause. Hosts send that only as text:
 //
-//	mirror web: held back: web1 stopped it: CAUSE (step 1 of 3, /web/a): OUTPUT
+//	mirror web: held back: web1 stopped it: CAUSE (step 1 of 3, /web/a)
 //
 // The functions of this file choose how it is shown, and never decide a result. A text that they do not know stays as it is.
 
@@ -59,20 +59,6 @@ func CauseOnce(problems []Problem) {
 		}
 		problems[i].Text = head + by + stoppedIt
 	}
-}
-
-// CutOutput splits the problem of a host that is held back before the output of the command that has failed. Output may be empty.
-func CutOutput(text string) (problem, output string) {
-	_, held := HeldBack(text)
-	step := strings.Index(text, " (step ")
-	if !held || step < 0 {
-		return text, ""
-	}
-	detail, output, found := strings.Cut(text[step:], "): ")
-	if !found {
-		return text, ""
-	}
-	return text[:step] + detail + ")", output
 }
 
 // NoteStops says which hosts have stopped changes, and counts the hosts that are held back by each.

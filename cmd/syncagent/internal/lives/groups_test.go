@@ -22,7 +22,7 @@ func (r result) expect(t *testing.T, code int, pattern string) {
 func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
 	testslow.Mark(t)
 	bubble.Test(t, func(t *testing.T) {
-		s := newSites(t, shapes[0], "")
+		s := newSites(t, shapes[0], checkedMirror)
 		sign := func(args ...string) result {
 			return s.hub.try(append(args, "--admin-key", filepath.Join(s.dir, "fleet", "admin.key"))...)
 		}

@@ -54,19 +54,25 @@ type sites struct {
 }
 
 func onEachShape(t *testing.T, mirrorSettings string, test func(*sites)) {
+	onEachShapeWith(t, func(name string) string { return fmt.Sprintf(shopMirror, mirrorSettings, name) }, test)
+}
+
+// onEachShapeWith is onEachShape for any mirrors. Mirrors returns those of the shop with a name.
+func onEachShapeWith(t *testing.T, mirrors func(name string) string, test func(*sites)) {
 	testslow.Mark(t)
 	for _, sh := range shapes {
 		t.Run(sh.name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) { test(newSites(t, sh, mirrorSettings)) })
+			bubble.Test(t, func(t *testing.T) { test(newSites(t, sh, mirrors)) })
 		})
 	}
 }
 
-func newSites(t *testing.T, sh shape, mirrorSettings string) *sites {
+func newSites(t *testing.T, sh shape, mirrors func(name string) string) *sites {
 	dir, err := os.MkdirTemp("", "sites") // the name of a test is too long for a socket
 	must(t, err)
-	s := &sites{fleet: &fleet{t: t, dir: dir, network: wire.New(1+*shopCount, sh.roundTrip/2, 1)}, shape: sh}
+	// The network has room for one more host than the hub and the shops.
+	s := &sites{fleet: &fleet{t: t, dir: dir, network: wire.New(2+*shopCount, sh.roundTrip/2, 1)}, shape: sh}
 	t.Cleanup(func() {
 		s.stopAll()
 		s.network.Close()
@@ -83,7 +89,7 @@ func newSites(t *testing.T, sh shape, mirrorSettings string) *sites {
 	for i := range *shopCount {
 		h := s.newHost(fmt.Sprint("shop", i))
 		s.shops = append(s.shops, h)
-		s.install(h, fmt.Sprintf(shopMirror, mirrorSettings, h.name))
+		s.install(h, mirrors(h.name))
 	}
 	s.awaitFile("first", s.shops...)
 	time.Sleep(time.Minute) // what the hosts have seen of each other at their start no longer counts

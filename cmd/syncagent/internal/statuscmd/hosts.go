@@ -237,7 +237,7 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	hosts := r.GetHosts()
 	noteUnreadable(ctx, env, prefix, hosts)
 	cli.ShowEach(env, hosts, cli.MessageJSON, func() {
-		table := cli.ProgressTable{UpTo: apiv1.Stage_STAGE_TRIGGERED, Versions: true, CauseOnce: env.Stdout.IsTerminal()}
+		table := cli.ProgressTable{UpTo: apiv1.Stage_STAGE_TRIGGERED, Versions: true, Outputs: true, CauseOnce: env.Stdout.IsTerminal()}
 		env.PrintHostProgress(ctx, env.Stdout, hosts, table)
 		env.NoteStops(cli.ProblemsOf(hosts))
 	})

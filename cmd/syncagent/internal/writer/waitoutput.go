@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/printable"
+	"syncagent/internal/progress"
 )
 
 // output is what a failed command has printed, with the first host that is known to have run it.
@@ -19,7 +20,7 @@ type output struct{ host, text string }
 type outputs []output
 
 // cutOutputs returns the hosts without the output in their errors, and each output once. It comes from the host that has failed, or
-// else from those that it holds back: only they pass on that of an earlier release.
+// else from the hosts of an earlier release that it holds back.
 func cutOutputs(hosts []*apiv1.HostProgress) (rows []*apiv1.HostProgress, all outputs) {
 	for _, h := range hosts {
 		if h.GetError() != "" {
@@ -28,7 +29,7 @@ func cutOutputs(hosts []*apiv1.HostProgress) (rows []*apiv1.HostProgress, all ou
 	}
 	for _, h := range hosts {
 		row := proto.CloneOf(h)
-		problem, text := cli.CutOutput(h.GetError())
+		problem, text := progress.CutOutput(h.GetError())
 		if by, _ := cli.HeldBack(problem); by != "" {
 			row.Error = problem
 			all = all.with(by, text)
