@@ -16,13 +16,13 @@ func (r *reader) entry(begins string) example {
 
 // addEntries returns the example of the block that edits and applies the services file. Its editor adds the waiting entries.
 func (r *reader) addEntries(then string) example {
-	return example{begins: "syncagent services show", on: "admin", then: then, adapt: func(block string) string {
+	return example{begins: "syncagent services", on: "admin", then: then, adapt: func(block string) string {
 		file := r.run("admin", "syncagent services show 2>/dev/null")
 		for _, entry := range r.entries {
 			file = withEntry(file, entry)
 		}
 		r.entries = nil
-		return "cat >edited <<'END'\n" + file + "END\nEDITOR='cp edited'\n" + block
+		return "cat >edited <<'END'\n" + file + "END\nexport EDITOR='cp edited'\n" + block
 	}}
 }
 

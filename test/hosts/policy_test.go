@@ -18,9 +18,10 @@ func TestPolicy(t *testing.T) {
 		example{begins: "web1$ syncagent acl can"},
 		example{begins: "syncagent-policy 1", except: "TestDocumentPolicies reads it"},
 		example{
-			begins: "syncagent acl show", on: "web1", with: map[string]string{"$EDITOR policy.txt": "sed -i '/^serial/a @hosts /both rw' policy.txt"},
+			begins: "syncagent acl edit", on: "web1", with: map[string]string{"syncagent": "EDITOR='echo @hosts /both rw >>' syncagent"},
 			then: "web3: syncagent put /both/y two --wait web1",
 		},
+		example{begins: "syncagent acl show", on: "web1", then: "web1: syncagent acl can web3 read /public"},
 		example{
 			begins: "web2$ syncagent compact",
 			before: `web1: syncagent token

@@ -17,10 +17,7 @@ func ACL() *cobra.Command {
 		Short:      "Add and remove hosts, and manage who may read and write what",
 		Long:       `Add and remove hosts, and manage who may read and write what. One signed text, the policy, says both.`,
 		Example: `  # Change the policy
-  syncagent acl show > policy.txt
-  $EDITOR policy.txt
-  syncagent acl diff policy.txt
-  syncagent acl apply policy.txt`,
+  syncagent acl edit`,
 		Annotations: cli.Manual("policy.md"),
 	}
 }

@@ -17,7 +17,7 @@ import (
 type applyOptions struct {
 	adminKey string
 	loss     lossOptions
-	merge    bool // only of apply
+	merge    bool // only of apply and edit
 }
 
 // Apply returns the command `syncagent acl apply`.
@@ -37,23 +37,35 @@ command changes nothing and exits with 6.`,
   syncagent acl apply policy.txt --keep`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
-	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	o.loss.add(cmd)
-	cmd.Flags().BoolVar(&o.merge, "merge", false, "resolve all forks of the policy, even if the file lacks some of their changes")
+	o.add(cmd)
 	return cmd
 }
 
+func (o *applyOptions) add(cmd *cobra.Command) {
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	o.loss.add(cmd)
+	cmd.Flags().BoolVar(&o.merge, "merge", false, "resolve all forks of the policy, even if the file lacks some of their changes")
+}
+
 func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
-	text, err := hostcmd.ReadPolicy(args[0])
+	return applyFile(ctx, env, args[0], o, func(*change) error { return nil })
+}
+
+// applyFile puts a file in force, unless checkBase refuses the policy that it would replace.
+func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, checkBase func(*change) error) error {
+	text, err := hostcmd.ReadPolicy(name)
 	if err != nil {
 		return err
 	}
 	return applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) ([]byte, error) {
+		if err := checkBase(p); err != nil {
+			return nil, err
+		}
 		p.merge = mergeComplete
 		if o.merge {
 			p.merge = mergeAll
 		}
-		completed, err := p.prepare(ctx, env, args[0], text)
+		completed, err := p.prepare(ctx, env, name, text)
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +74,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 			return nil, err
 		}
 		for _, w := range newWarnings(p.file(), p.origin, next) {
-			env.Warn("%s: %s", args[0], w) // not through p.warnings, which would ask a question
+			env.Warn("%s: %s", name, w) // not through p.warnings, which would ask a question
 		}
 		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
 			p.warnings = append(p.warnings, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/agent/client"
+	"syncagent/internal/interrupt"
 	"syncagent/internal/printable"
 )
 
@@ -36,6 +37,14 @@ type Env struct {
 // NewEnv returns an environment with these streams and no flags set. Reads of stdin end when ctx does.
 func NewEnv(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) *Env {
 	return &Env{Stdin: &Input{ctx, stdin}, Stdout: newOutput(stdout), Stderr: printable.Writer{To: stderr}, RawStderr: stderr}
+}
+
+// Resume returns a context that only the next signal ends, and binds standard input to it. It is for a command that has run another
+// program, for which the signals so far were meant.
+func (env *Env) Resume(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, stop = interrupt.Context(context.WithoutCancel(ctx))
+	env.Stdin = &Input{ctx, env.Stdin.r}
+	return ctx, stop
 }
 
 // ConfigOverrides returns the settings that the global flags override, for LoadConfig.

@@ -59,6 +59,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		datacmd.Backup(env),
 		nest(mirrorcmd.Services(env),
 			servicescmd.Apply(env),
+			servicescmd.Edit(env),
 			servicescmd.Show(env),
 			servicescmd.Enable(env),
 			servicescmd.Disable(env),

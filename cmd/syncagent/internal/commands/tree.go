@@ -21,6 +21,7 @@ func aclCommand(env *cli.Env) *cobra.Command {
 	)
 	section(acl, "policy", "Policy:",
 		aclcmd.Show(env),
+		aclcmd.Edit(env),
 		aclcmd.Can(env),
 		aclcmd.Check(env),
 		aclcmd.Diff(env),

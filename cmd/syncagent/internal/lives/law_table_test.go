@@ -148,6 +148,8 @@ var table = []row{
 	{of: "services apply", line: "services apply $D/services --admin-key $ADMIN", promise: "the hosts of the group get the file",
 		before: writes("services", `"@web": {mirrors: [{name: $CLIENT, prefix: $P/pub, dir: /srv/$CLIENT}]}`),
 		inEnd:  sees("web", "services show", prints("/srv/$CLIENT"))},
+	{of: "services edit", line: "services edit --admin-key $ADMIN", promise: "the hosts of the group get the file in force, with the edit",
+		inEnd: sees("web", "services show", prints("@web", "# edited"))},
 	{of: "services show", line: "services show", promise: "it prints the last file", atOnce: prints("@web")},
 
 	// The policy.
@@ -163,6 +165,8 @@ var table = []row{
 	{of: "acl apply", line: "acl apply $D/policy -y --admin-key $ADMIN", promise: "no value is lost", client: true, before: dropsClient, refused: true},
 	{of: "acl apply", line: "acl apply $D/policy -y --keep --admin-key $ADMIN", promise: "all hosts get the policy, and no value is lost", client: true,
 		before: dropsClient, effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: clientIsOut},
+	{of: "acl edit", line: "acl edit --admin-key $ADMIN", promise: "all hosts get the policy in force, with the edit",
+		effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: sees("depot", "acl show", prints("identity depot $DEPOT", "# edited"))},
 	{of: "acl revert", line: "acl revert $SERIAL -y --admin-key $ADMIN", promise: "all hosts get the earlier rules", before: grantsWeb,
 		effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: exits("depot", "acl can web write $P", cli.ExitDenied)},
 	{of: "acl admit", line: "acl admit @$D/line --group @clients --admin-key $ADMIN", promise: "all hosts know the key", before: newIdentity,

@@ -66,7 +66,7 @@ type trial struct {
 
 func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
 	testslow.Mark(t)
-	t.Setenv("VISUAL", "printf changed >")
+	t.Setenv("VISUAL", `edit() { case $1 in */policy.txt | */services.yaml) echo "# edited" >>"$1" ;; *) printf changed >"$1" ;; esac; }; edit`)
 	for _, s := range situations {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

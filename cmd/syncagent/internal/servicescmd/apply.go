@@ -10,13 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
-	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs/usertext"
 )
 
@@ -44,10 +41,14 @@ services, one host first. FILE has the mirrors and templates of each group:
   syncagent services apply services.yaml --wait all`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
+	o.add(cmd)
+	return cmd
+}
+
+func (o *applyOptions) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change on which hosts, but change nothing")
 	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until `HOSTS` run the file: all, connected, a number or NAME,...")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	return cmd
 }
 
 func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
@@ -55,16 +56,29 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if name == "-" && o.adminKey == "-" {
 		return cli.Usagef("FILE and --admin-key cannot both be standard input")
 	}
-	text, err := readText(env, name)
+	r, err := prepare(ctx, env, name, o.dryRun)
+	if err != nil || o.dryRun {
+		return err
+	}
+	sent, err := publish(ctx, env, o, r)
 	if err != nil {
 		return err
+	}
+	return sent.await(ctx, env)
+}
+
+// prepare checks a file, and prints what it would change.
+func prepare(ctx context.Context, env *cli.Env, name string, dryRun bool) (*release, error) {
+	text, err := readText(env, name)
+	if err != nil {
+		return nil, err
 	}
 	if name == "-" {
 		name = "standard input"
 	}
 	file, err := services.Parse(ctx, name, text)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, warning := range file.Warnings() {
 		env.Warn("%s: %s", name, warning)
@@ -72,47 +86,44 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	warnOfContainers(env, &file)
 	policy, err := env.Policy(ctx, api.ServicesPrefix)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := file.CheckAgainst(name, policy); err != nil {
-		return err
+		return nil, err
 	}
 	if err := file.CheckNested(ctx, env, name, policy); err != nil {
-		return err
+		return nil, err
 	}
 	before, err := readPublished(ctx, env, policy)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	groups := slices.Concat(file.Groups(), before.groups) // a group that the file no longer names must learn that
 	slices.Sort(groups)
 	groups = slices.Compact(groups)
 	rules, err := missingRules(ctx, env, policy, file.Groups())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	running := askRunning(ctx, env, policy, before)
 	changes := showPlan(ctx, env, policy, groups, running, &file)
-	warnOfUnreadable(env, policy, &file)
-	warnOfLockRules(ctx, env, policy, &file)
+	hintRules(env, slices.Concat(warnOfRights(env, policy, &file), warnOfLockRules(ctx, env, policy, &file)))
 	reports := askReports(ctx, env)
 	warnOfEarlierReleases(env, reports, running.hosts, &file)
 	warnOfStopped(env, reports, running, &file)
-	if o.dryRun {
+	if dryRun {
 		for _, rule := range rules {
 			env.Note("would add to the policy: %s", rule)
 		}
 		showChanges(env, running, &file)
-		return nil
-	}
-	if !changes {
+	} else if !changes {
 		env.Note("no service changes")
 	}
 	serial := uint64(time.Now().UnixMilli()) // higher than that of a file which this host has not seen
 	if before.newest != nil {
 		serial = max(serial, before.newest.Serial+1)
 	}
-	return publish(ctx, env, o, release{text, serial, groups, rules})
+	return &release{text: text, serial: serial, groups: groups, rules: rules}, nil
 }
 
 // warnOfContainers can read only those scripts of the services that are on this host, too.
@@ -162,55 +173,4 @@ func showChanges(env *cli.Env, running runningFiles, after *services.File) {
 	cli.ShowTable(env, changes, func(c hostChange) any { return c }, []string{"HOST", "CHANGE", "SERVICE", "SETTINGS"}, func(c hostChange) []string {
 		return []string{c.Host, c.Verb, c.Service, strings.Join(c.Settings, ", ")}
 	})
-}
-
-// release is a checked file on its way to the hosts.
-type release struct {
-	text   []byte
-	serial uint64
-	groups []string // that get a copy
-	rules  []string // that the policy needs first
-}
-
-func publish(ctx context.Context, env *cli.Env, o applyOptions, r release) error {
-	admin, err := hostcmd.LoadAdmin(ctx, env, o.adminKey)
-	if err != nil {
-		return err
-	}
-	options := writer.Options{Wait: o.wait}
-	if o.wait != "" {
-		options.Stage = "triggered"
-	}
-	w, err := writer.New(ctx, env, options)
-	if err != nil {
-		return err
-	}
-	if len(r.groups) == 0 {
-		env.Note("no group has services: nothing to publish")
-		return nil
-	}
-	if err := aclcmd.AddRules(ctx, env, o.adminKey, r.rules); err != nil {
-		return err
-	}
-	value := services.Sign(r.text, admin.ID, r.serial, admin.Key).Encode()
-	var ops []*apiv1.Op
-	var paths []string
-	for _, group := range r.groups {
-		paths = append(paths, services.PathOf(group))
-		ops = append(ops, writer.PutOps(&apiv1.PutRequest{Path: services.PathOf(group), Value: value})...)
-	}
-	written, err := w.Batch(ctx, ops)
-	if api.CodeOf(err) == api.CodeDenied {
-		return api.ErrorOf(err).WithHint("this command adds rules only for hosts: a caller with a key of its own needs the rule `NAME %s rw`", api.ServicesPrefix)
-	}
-	if err != nil {
-		return err
-	}
-	env.Show(map[string]any{"serial": r.serial, "version": written.GetVersion(), "groups": r.groups}, func() {
-		env.Note("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial)
-	})
-	if o.wait == "" {
-		return nil
-	}
-	return awaitHosts(ctx, env, w, r.serial, paths, written.GetVersion())
 }

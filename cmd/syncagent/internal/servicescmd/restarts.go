@@ -10,6 +10,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/internal/lockadvice"
+	"syncagent/internal/restartlock"
 	"syncagent/sync/wave"
 )
 
@@ -42,8 +43,9 @@ func exceedsLastStep(waves []string, together, n int) (step string, exceeded boo
 	return step, plus && together > allowed
 }
 
-// warnOfLockRules names the hosts that the policy keeps out of the restart locks of their services.
-func warnOfLockRules(ctx context.Context, env *cli.Env, policy *cli.Policy, file *services.File) {
+// warnOfLockRules names the hosts that the policy keeps out of the restart locks of their services. It returns the rules that
+// are missing.
+func warnOfLockRules(ctx context.Context, env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
 	for _, group := range file.Groups() {
 		var hosts []acl.Identity
 		for _, h := range services.HostsOf(policy) {
@@ -58,10 +60,12 @@ func warnOfLockRules(ctx context.Context, env *cli.Env, policy *cli.Policy, file
 			}
 			if len(lacking) > 0 {
 				env.Warn("%s: the policy does not let %s take the restart lock %s, so changes wait there", group, cli.Some(lacking), lock)
-				env.Hint("%s", lockadvice.Rules(group, lock))
+				read, write := restartlock.Rules(group, lock)
+				rules = append(rules, read, write)
 			}
 		}
 	}
+	return rules
 }
 
 // warnOfEarlierReleases names the hosts that do not know restart_lock. Each host reads the whole file, so they refuse it even if only

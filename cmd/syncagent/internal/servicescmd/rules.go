@@ -3,7 +3,9 @@ package servicescmd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -13,6 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/selfpath"
+	"syncagent/sync/mirror"
 )
 
 // missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and this agent can publish it.
@@ -57,42 +60,87 @@ func mayRead(policy *cli.Policy, group string) bool {
 	})
 }
 
-// warnOfUnreadable names the services whose hosts may read nothing of what they need. Each would only fail in its trial.
-func warnOfUnreadable(env *cli.Env, policy *cli.Policy, file *services.File) {
+// need is a right that the hosts of a service must have.
+type need struct {
+	path string
+	op   acl.Op // Read or Write
+}
+
+// needsOf returns the paths and prefixes that a service is known to read or write.
+func needsOf(d *services.Definition) []need {
+	prefix := d.Flags["prefix"]
+	switch {
+	case d.Kind == unit.Render && !d.FromStore():
+		return []need{{cmp.Or(prefix, "/"), acl.Read}}
+	case d.Kind == unit.Render && prefix != "" && prefix != "/":
+		return []need{{prefix, acl.Read}, {d.From, acl.Read}}
+	case d.Publishes():
+		return []need{{d.From, acl.Write}}
+	case d.Flags["mode"] == string(mirror.ModeBoth):
+		return []need{{d.From, acl.Read}, {d.From, acl.Write}}
+	}
+	return []need{{d.From, acl.Read}}
+}
+
+// warnOfRights names the services whose hosts may use nothing of a path that they need. Each would only fail in its trial. It returns
+// the rules that are missing.
+func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
 	hosts := services.HostsOf(policy)
 	for _, group := range file.Groups() {
 		for _, d := range file.Of(group) {
-			var denied []string
-			for _, h := range hosts {
-				if slices.Contains(h.Groups, group) && !readsPartOf(policy, h, neededBy(&d)) {
-					denied = append(denied, h.Alias)
+			for _, n := range needsOf(&d) {
+				var denied []string
+				for _, h := range hosts {
+					if slices.Contains(h.Groups, group) && !n.partlyGranted(policy, h) {
+						denied = append(denied, h.Alias)
+					}
 				}
-			}
-			if len(denied) > 0 && d.Flags["mode"] != "push" {
-				env.Warn("%s: %s needs %s, which the policy does not let %s read", group, &d, neededBy(&d), cli.Some(denied))
-				env.Hint("add this rule to the policy: %s %s read", group, neededBy(&d))
+				if len(denied) > 0 {
+					env.Warn("%s: %s needs %s, which the policy does not let %s %s", group, &d, n.path, cli.Some(denied), n.op)
+					rules = append(rules, n.ruleFor(group))
+				}
 			}
 		}
 	}
+	return rules
 }
 
-// neededBy returns the path or prefix that a service reads first.
-func neededBy(d *services.Definition) string {
-	if d.Kind == unit.Render && !d.FromStore() {
-		return cmp.Or(d.Flags["prefix"], "/")
-	}
-	return d.From
-}
-
-// readsPartOf reports whether a host may read a prefix, or something below it.
-func readsPartOf(policy *cli.Policy, h services.Host, prefix string) bool {
-	prefix = selfpath.Expand(prefix, h.Alias)
+// partlyGranted reports whether a host has the right at the path, or somewhere below it.
+func (n need) partlyGranted(policy *cli.Policy, h services.Host) bool {
+	prefix := selfpath.Expand(n.path, h.Alias)
 	subjects := append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
 	return slices.ContainsFunc(policy.File.Rules, func(r acl.Rule) bool {
-		if r.Op&acl.Read == 0 || !slices.Contains(subjects, r.Subject) {
+		if r.Op&n.op == 0 || !slices.Contains(subjects, r.Subject) {
 			return false
 		}
 		path := selfpath.Expand(r.Path, h.Alias)
 		return record.Covers(path, prefix) || record.Covers(prefix, path)
 	})
+}
+
+// ruleFor returns the line of a policy that gives the right to a group. A rule cannot have a space, or {self} as a part of a segment,
+// so it names the directory above such a segment.
+func (n need) ruleFor(group string) string {
+	segments := strings.Split(n.path, "/")
+	i := slices.IndexFunc(segments, func(s string) bool {
+		return strings.Contains(s, " ") || (s != selfpath.Word && strings.Contains(s, selfpath.Word))
+	})
+	if i < 0 {
+		return fmt.Sprintf("%s %s %s", group, n.path, n.op)
+	}
+	above := cmp.Or(strings.Join(segments[:i], "/"), "/")
+	return fmt.Sprintf("%s %s %s  # wider than needed: a rule cannot name %s", group, above, n.op, n.path)
+}
+
+// hintRules prints each missing rule once, on a line that can be pasted into the policy as it is.
+func hintRules(env *cli.Env, rules []string) {
+	slices.Sort(rules)
+	rules = slices.Compact(rules)
+	switch len(rules) {
+	case 0:
+	case 1:
+		env.Hint("add this rule to the policy, with `syncagent acl edit`:\n%s", rules[0])
+	default:
+		env.Hint("add these rules to the policy, with `syncagent acl edit`:\n%s", strings.Join(rules, "\n"))
+	}
 }

@@ -34,18 +34,9 @@ func runShow(ctx context.Context, env *cli.Env, _ []string) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range p.wrong {
-		env.Warn("%s is not the newest file that an admin key has signed, so hosts refuse it: run `syncagent services apply` again", path)
-	}
-	here, s := services.InForce(), p.newest
-	switch {
-	case s == nil && here == nil:
+	s := p.inForce(env)
+	if s == nil {
 		return api.Errorf(api.CodeNotFound, "there are no services of groups that this host may read").WithHint("`syncagent services apply FILE` publishes them")
-	case s == nil:
-		s = here
-		env.Warn("this host runs this file, but its key %s is no admin any more: read it before you sign it again", s.Admin)
-	case here != nil && !here.Same(s):
-		env.Note("this is serial %d; this host still runs serial %d", s.Serial, here.Serial)
 	}
 	env.Show(map[string]any{"text": string(s.Text), "serial": s.Serial, "admin": s.Admin.String()}, func() { fmt.Fprintf(env.Stdout, "%s", s.Text) })
 	return nil
@@ -91,4 +82,20 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 		}
 	}
 	return p, nil
+}
+
+// inForce returns the file to show to an admin, or nil. It warns if the hosts do not take that file.
+func (p published) inForce(env *cli.Env) *services.Signed {
+	for _, path := range p.wrong {
+		env.Warn("%s is not the newest file that an admin key has signed, so hosts refuse it: run `syncagent services apply` again", path)
+	}
+	here, s := services.InForce(), p.newest
+	switch {
+	case s == nil && here != nil:
+		s = here
+		env.Warn("this host runs this file, but its key %s is no admin any more: read it before you sign it again", s.Admin)
+	case here != nil && !here.Same(s):
+		env.Note("this is serial %d; this host still runs serial %d", s.Serial, here.Serial)
+	}
+	return s
 }

@@ -20,10 +20,21 @@ import (
 // defaultWait is how long --wait waits without --timeout. Each step of the waves restarts services.
 const defaultWait = 5 * time.Minute
 
-// awaitHosts returns when the hosts of --wait run the file with a serial, which w has written to these paths.
-func awaitHosts(ctx context.Context, env *cli.Env, w *writer.Writer, serial uint64, paths []string, version string) error {
+// delivery is a file that has been published. The zero value is none.
+type delivery struct {
+	writer  *writer.Writer // it has written the copies, or expects them
+	serial  uint64
+	paths   []string // of the copies
+	version string   // of the write
+}
+
+// await returns when the hosts of --wait run the file.
+func (d delivery) await(ctx context.Context, env *cli.Env) error {
+	if len(d.paths) == 0 || !d.writer.Waits() {
+		return nil
+	}
 	env.Timeout = cmp.Or(env.Timeout, defaultWait)
-	if err := w.AwaitHosts(ctx); err != nil {
+	if err := d.writer.AwaitHosts(ctx); err != nil {
 		return err
 	}
 	policy, err := env.Policy(ctx)
@@ -34,11 +45,11 @@ func awaitHosts(ctx context.Context, env *cli.Env, w *writer.Writer, serial uint
 	if err != nil {
 		return err
 	}
-	if len(now.wrong) > 0 || now.newest == nil || now.newest.Serial != serial { // Await also counts a host that has a later write
+	if len(now.wrong) > 0 || now.newest == nil || now.newest.Serial != d.serial { // Await also counts a host that has a later write
 		return api.Errorf(api.CodeReplicas, "somebody replaced the file while it went out, so hosts may not run it").
-			WithHint("`syncagent history %s` names the author", shell.Quote(cmp.Or(slices.Concat(now.wrong, paths)...)))
+			WithHint("`syncagent history %s` names the author", shell.Quote(cmp.Or(slices.Concat(now.wrong, d.paths)...)))
 	}
-	return noteHosts(ctx, env, policy, paths, version)
+	return noteHosts(ctx, env, policy, d.paths, d.version)
 }
 
 // noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.

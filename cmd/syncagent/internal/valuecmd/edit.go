@@ -1,20 +1,17 @@
 package valuecmd
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"io"
-	"os"
-	"os/signal"
-	"strings"
-	"syscall"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/shell"
 )
@@ -55,46 +52,25 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if err := w.CheckRights(ctx, path); api.CodeOf(err) == api.CodeDenied { // other errors may pass while the user types
 		return err
 	}
-	editor, err := editorOf(env)
+	d, err := editor.Open(env, editor.Text{
+		Title:      path,
+		FileName:   filepath.Base(path),
+		Fill:       func(file io.Writer) error { return fetch(ctx, env, opened, file) },
+		KeepsEnd:   opened != nil,
+		ForScripts: "syncagent put PATH @FILE --if-version V",
+		IfEmptied:  "to store an empty value: syncagent put " + shell.Quote(path) + " ''",
+		Writes:     func(file string) string { return "syncagent put " + shell.Quote(path) + " - <" + file },
+	})
 	if err != nil {
 		return err
 	}
-	d, err := newDraft(path, func(file io.Writer) error { return fetch(ctx, env, opened, file) })
-	if err != nil {
-		return err
-	}
-	err = d.edit(ctx, editor)
-	if opened != nil {
-		err = cmp.Or(err, d.dropAddedLineEnd())
-	}
-
-	// An interrupt so far was meant for the editor.
-	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := d.Edit(ctx)
 	defer stop()
-	outcome := edited{path: path, opened: opened.GetVersion(), original: d.original, result: opened.GetVersion()}
+	outcome := edited{path: path, opened: opened.GetVersion(), original: d.Original, result: opened.GetVersion()}
 	w.OnWrite = func(r *apiv1.WriteResponse) { outcome.result = r.GetVersion() }
-	changed := d.changed()
-	if err == nil && changed {
-		err = saveDraft(ctx, env, w, path, opened, d)
-	}
-	if err != nil && changed && !d.empty() {
-		e := cli.Classify(ctx, err)
-		e.Message += "; your text is in " + d.file
-		e.Hint = strings.TrimSpace(e.Hint + "\n`syncagent put " + shell.Quote(path) + " - <" + shell.Quote(d.file) + "` writes it; then remove " + shell.Quote(d.dir))
-		e.Err = nil // its cause is classified already
-		return e
-	}
-	if d.rescued() {
-		return api.ErrorOf(err).WithHint("the editor has left files in %s, which may have your text; remove them afterwards", shell.Quote(d.dir))
-	}
-	if failed := d.remove(); failed != nil {
-		env.Warn("a copy of the value stays behind: %v", failed)
-	}
+	changed, err := d.Save(ctx, func() error { return saveDraft(ctx, env, w, path, opened, d) })
 	if err != nil {
 		return err
-	}
-	if !changed {
-		env.Note("%s is unchanged", path)
 	}
 	if !changed && opened != nil {
 		w.Expect(path, opened.GetVersion())
@@ -135,19 +111,15 @@ func contentSum(ctx context.Context, env *cli.Env, e *apiv1.Entry) ([sha256.Size
 }
 
 // saveDraft writes the edited text in place of the entry that was opened.
-func saveDraft(ctx context.Context, env *cli.Env, w *writer.Writer, path string, opened *apiv1.Entry, d *draft) error {
-	file, err := cli.OpenFile("edited file", d.file)
+func saveDraft(ctx context.Context, env *cli.Env, w *writer.Writer, path string, opened *apiv1.Entry, d *editor.Draft) error {
+	file, err := cli.OpenFile("edited file", d.File)
 	if err != nil {
 		return err
 	}
 	defer file.Close() //nolint:errcheck // read only
-	if d.empty() {
-		return cli.Usagef("the editor left the file empty; nothing was written").
-			WithHint("to store an empty value: syncagent put %s ''", shell.Quote(path))
-	}
 	put := &apiv1.PutRequest{Path: path, IfAbsent: true}
 	if opened != nil {
-		replaced, err := afterRenewals(ctx, env, opened, d.original)
+		replaced, err := afterRenewals(ctx, env, opened, d.Original)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,163 @@
+package servicescmd
+
+import (
+	"context"
+	"maps"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/editor"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/services"
+	"syncagent/cmd/syncagent/internal/writer"
+)
+
+// Edit returns the command `syncagent services edit`.
+func Edit(env *cli.Env) *cobra.Command {
+	var o applyOptions
+	cmd := &cobra.Command{
+		Use:   "edit",
+		Short: "Change the services of all groups in an editor",
+		Long: `Open the services file in $VISUAL, $EDITOR or vi, and publish the result as "syncagent services
+apply" does. If it is refused, or somebody else has published a file meanwhile, nothing is written,
+and the error names a file with your text.`,
+		Example:     `  syncagent services edit --wait all`,
+		Annotations: cli.Manual("services.md#add-an-entry"),
+		RunE:        cli.RunWith(env, runEdit, &o),
+	}
+	o.add(cmd)
+	return cmd
+}
+
+func runEdit(ctx context.Context, env *cli.Env, _ []string, o applyOptions) error {
+	if !o.dryRun {
+		if _, err := hostcmd.LoadAdmin(ctx, env, o.adminKey); err != nil {
+			return err
+		}
+	}
+	w, err := o.writer(ctx, env)
+	if err != nil {
+		return err
+	}
+	opened, err := openFile(ctx, env)
+	if err != nil {
+		return err
+	}
+	d, err := editor.OpenApplied(env, "the services file", "services.yaml", opened.text, "syncagent services apply")
+	if err != nil {
+		return err
+	}
+	ctx, stop := d.Edit(ctx)
+	defer stop()
+	var sent delivery
+	changed, err := d.Save(ctx, func() (err error) {
+		sent, err = saveDraft(ctx, env, o, d, opened.versions)
+		return err
+	})
+	if err != nil || o.dryRun {
+		return err
+	}
+	if !changed {
+		sent = opened.expectedBy(w)
+	}
+	return sent.await(ctx, env)
+}
+
+// openedFile is the file that an edit starts from.
+type openedFile struct {
+	text     []byte // empty: nothing has been published yet
+	serial   uint64
+	groups   []string          // that have a copy, or had one
+	versions map[string]string // of the copies, by path
+}
+
+// openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
+func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
+	f.versions, err = askVersions(ctx, env) // before the text, so that a file published in between counts as a conflict
+	if err != nil {
+		return f, err
+	}
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return f, err
+	}
+	p, err := readPublished(ctx, env, policy)
+	if err != nil {
+		return f, err
+	}
+	s := p.inForce(env)
+	switch {
+	case s != nil:
+		f.text, f.serial, f.groups = s.Text, s.Serial, p.groups
+	case len(p.groups) > 0:
+		return f, api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
+			WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")
+	}
+	return f, nil
+}
+
+// askVersions returns the versions of all copies, by path. It fails if the agent cannot tell them.
+func askVersions(ctx context.Context, env *cli.Env) (map[string]string, error) {
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(api.ServicesPrefix, gaps) }
+	versions := map[string]string{}
+	request := &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL}
+	_, err := env.Agent().CheckedEntries(ctx, request, complete, func(e *apiv1.Entry) error {
+		versions[e.GetPath()] = e.GetVersion()
+		return nil
+	})
+	if api.CodeOf(err) != api.CodeDenied {
+		return versions, err
+	}
+	// A host that may not read the copies still knows whether there are any. The first file brings the rule that it lacks.
+	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: "/", Check: apiv1.Check_CHECK_ALL, CheckOnly: []string{api.ServicesPrefix}})
+	if gaps != nil && complete(gaps) == nil {
+		return versions, nil
+	}
+	return nil, api.ErrorOf(err).WithHint("to edit the services file here, add the rule `NAME %s rw` with `syncagent acl edit`", api.ServicesPrefix)
+}
+
+// expectedBy makes w wait for the file as it was opened.
+func (f *openedFile) expectedBy(w *writer.Writer) delivery {
+	d := delivery{writer: w, serial: f.serial}
+	for _, group := range f.groups {
+		path := services.PathOf(group)
+		d.paths = append(d.paths, path)
+		version, has := f.versions[path]
+		if has {
+			w.Expect(path, version)
+			d.version = version[:max(0, strings.LastIndexByte(version, '-'))] // without the index
+		}
+	}
+	return d
+}
+
+// saveDraft publishes an edited file in place of the copies with these versions.
+func saveDraft(ctx context.Context, env *cli.Env, o applyOptions, d *editor.Draft, opened map[string]string) (sent delivery, err error) {
+	now, err := askVersions(ctx, env)
+	if err != nil {
+		return sent, err
+	}
+	if !maps.Equal(now, opened) {
+		return sent, d.Outdated()
+	}
+	r, err := prepare(ctx, env, d.File, o.dryRun)
+	if err != nil {
+		return sent, err
+	}
+	if o.dryRun {
+		d.Keep()
+		return sent, nil
+	}
+	r.replaces = opened // the plan takes time, in which somebody may publish
+	sent, err = publish(ctx, env, o, r)
+	if api.CodeOf(err) == api.CodePrecondition {
+		return sent, d.Outdated()
+	}
+	return sent, err
+}
