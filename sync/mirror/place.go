@@ -133,7 +133,7 @@ func fileRecords(files []staged) []journal.File {
 
 // makeDirs makes the directories of items that are missing, and returns the items that can be written.
 func (pl *placer) makeDirs(items []plan.Item) ([]plan.Item, error) {
-	unmade, err := pl.makeDirsOf(plan.Paths(items), nil)
+	unmade, err := pl.makeDirsOf(plan.Paths(items))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"syscall"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/sync/mirror/internal/journal"
@@ -20,7 +21,7 @@ import (
 func (pl *placer) putInPlace(f staged) error {
 	var err error
 	if f.item.OnDisk.Kind == plan.Directory {
-		err = pl.dir.files().RemoveEmptyDirs(f.item.Path)
+		err = pl.freeName(f.item.Path)
 	}
 	switch {
 	case err != nil:
@@ -39,6 +40,17 @@ func (pl *placer) putInPlace(f staged) error {
 		pl.settler.wait(f.item.Path, 0) // an edit: look again
 	}
 	return err
+}
+
+// freeName takes away the empty directories that have the name of a file.
+func (pl *placer) freeName(path string) error {
+	if pl.onTrial() {
+		err := pl.park(path)
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EXDEV) { // overlayfs cannot rename a directory of an image
+			return err
+		}
+	}
+	return pl.dir.files().RemoveEmptyDirs(path)
 }
 
 // removeFile removes a file that is not wanted any more.
@@ -61,9 +73,8 @@ func (pl *placer) removeFile(i plan.Item) error {
 	return err
 }
 
-// makeDirsOf makes the directories above paths that are missing. Old has the attributes that some will get back. Unmade says why some
-// cannot be made.
-func (pl *placer) makeDirsOf(paths []string, old map[string]plan.Attrs) (unmade map[string]error, err error) {
+// makeDirsOf makes the directories above paths that are missing. Unmade says why some cannot be made.
+func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error) {
 	missing, unmade := layout.Set{}, map[string]error{}
 	for _, path := range paths {
 		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
@@ -83,7 +94,7 @@ func (pl *placer) makeDirsOf(paths []string, old map[string]plan.Attrs) (unmade 
 	}
 	fault.Point("mirror.directories-noted")
 	for _, d := range dirs {
-		err := pl.dir.files().MakeDirFor(d, old[d].Mode)
+		err := pl.dir.files().MakeDir(d)
 		if err != nil && unmade[layout.Parent(d)] != nil {
 			err = unmade[layout.Parent(d)]
 		}
@@ -94,12 +105,18 @@ func (pl *placer) makeDirsOf(paths []string, old map[string]plan.Attrs) (unmade 
 	return unmade, nil
 }
 
-// removeDirs removes those of the directories that are empty.
+// removeDirs removes those of the directories that are empty, or parks them for a rollback.
 func (pl *placer) removeDirs(idle layout.Set, o *journal.Outcome) {
 	dirs := slices.Sorted(maps.Keys(idle))
 	slices.Reverse(dirs) // children first
 	for _, d := range dirs {
-		gone, err := pl.dir.files().RemoveDir(d)
+		var gone bool
+		var err error
+		if pl.onTrial() && pl.dir.files().NeedsParking(d) {
+			err = pl.park(d)
+		} else {
+			gone, err = pl.dir.files().RemoveDir(d)
+		}
 		if err != nil {
 			pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", d, "error", err)
 		}

@@ -22,14 +22,12 @@ type restorer struct {
 	keeper      *keeper
 	placer      *placer
 	generations *generations
-
-	oldDirs map[string]plan.Attrs // of the directories that the change on trial may empty; a crash forgets them
 }
 
-// clearBackup removes the previous files.
+// clearBackup removes the previous files and the parked directories.
 func (rs *restorer) clearBackup() error {
 	name := rs.state.Name(layout.PrevDir)
-	return errors.Join(rs.dir.top.ClearDir(layout.PrevDir), rs.state.With(func(d fsys.Dir) error {
+	return errors.Join(rs.placer.dropParked(), rs.dir.top.ClearDir(layout.PrevDir), rs.state.With(func(d fsys.Dir) error {
 		if _, err := d.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil // to remove it would be an error on a read-only disk
 		}
@@ -77,7 +75,6 @@ func (rs *restorer) backUp(p plan.Plan, files []staged) error {
 	}
 	saved := tree.Of(dir)
 	defer saved.Close()
-	rs.oldDirs = rs.dir.files().DirsAbove(plan.Paths(p.Removals()))
 	paths := visiblePaths(p, files)
 	trial, failed := rs.j.Undos(paths), false
 	for n, path := range paths {
@@ -152,6 +149,9 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 		for d := layout.Parent(t.Path); d != "." && rs.j.MadeDir(d); d = layout.Parent(d) {
 			idle[d] = true
 		}
+	}
+	if err := rs.placer.unpark(undoPaths(trial)); err != nil {
+		return err
 	}
 	var kept []string
 	for _, t := range trial {
@@ -259,26 +259,15 @@ func (rs *restorer) hasContentOf(backup plan.Item, saved *tree.Tree) bool {
 	return err == nil && rs.dir.files().Observe(&i) == nil && i.OnDisk.SameAsBase
 }
 
-// makeOldDirs makes the directories of the files that are put back, with their old modes and owners: these may be all that keeps the
-// files private.
+// makeOldDirs makes the missing directories of the files that are put back.
 func (rs *restorer) makeOldDirs(kept []string) error {
-	stayed := rs.dir.files().DirsAbove(kept)
-	unmade, err := rs.placer.makeDirsOf(kept, rs.oldDirs)
+	unmade, err := rs.placer.makeDirsOf(kept)
 	if err != nil {
 		return err
 	}
 	for _, err := range unmade {
 		if !tree.IsObstacle(err) {
 			return err
-		}
-	}
-	for dir, now := range rs.dir.files().DirsAbove(kept) {
-		old := rs.oldDirs[dir]
-		if stayed[dir].Valid || !old.Valid || old == now {
-			continue
-		}
-		if err := rs.dir.files().MakeDirWith(dir, old); err != nil {
-			rs.o.Log.Warn("a directory cannot get its mode and owner back", "dir", rs.o.Dir, "path", dir, "error", err)
 		}
 	}
 	return rs.dir.files().Sync() // a file must not move into a directory that a power cut takes away

@@ -16,7 +16,10 @@ import (
 // Access control lists, capabilities and labels are extended attributes. An administrator sets them on a file by hand, and means
 // every later version of it, too.
 
-const aclAttribute = "system.posix_acl_access"
+const (
+	aclAttribute        = "system.posix_acl_access"
+	defaultACLAttribute = "system.posix_acl_default"
+)
 
 // KeepAttributes gives a staged file the extended attributes of the one that it replaces. It returns the names of those that it
 // cannot give. Only files of the operating system have any.
@@ -29,12 +32,8 @@ func KeepAttributes(from, to File, mode fs.FileMode, narrow bool) (lost []string
 	if !ok || !too {
 		return nil
 	}
-	names, err := attribute(func(b []byte) (int, error) { return unix.Flistxattr(int(old.Fd()), b) })
-	if err != nil {
-		return nil // the file system has none
-	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
-		if name == "" || name == "security.ima" || name == "security.evm" { // they sign the old content
+	for _, name := range attributeNames(old) {
+		if name == "security.ima" || name == "security.evm" { // they sign the old content
 			continue
 		}
 		value, err := getAttribute(old, name)
@@ -186,7 +185,7 @@ func InheritanceOf(d Dir) Inheritance {
 	}
 	defer f.Close() //nolint:errcheck // read only
 	if local, ok := f.(*os.File); ok {
-		acl, _ := getAttribute(local, "system.posix_acl_default") // none after an error
+		acl, _ := getAttribute(local, defaultACLAttribute) // none after an error
 		label, _ := getAttribute(local, "security.selinux")
 		passed.acl, passed.label = string(acl), string(label)
 	}

@@ -11,9 +11,19 @@ import (
 func IsGeneration(entry string) bool { return isRandomName(entry, GenerationPrefix) }
 
 // RemovedName returns the temporary name of a file that is about to be removed. Recovery finds it by the path.
-func RemovedName(path string) string {
+func RemovedName(path string) string { return tempPrefix + digitsOf(path) + tempSuffix }
+
+const parkedPrefix = OwnPrefix + "-empty-"
+
+// Parked returns the hidden path of an emptied directory that may have to return. It has the same parent.
+func Parked(dir string) string { return Join(Parent(dir), parkedPrefix+digitsOf(dir)) }
+
+// IsParked reports whether a name is the last one in a path of Parked.
+func IsParked(entry string) bool { return isRandomName(entry, parkedPrefix) }
+
+func digitsOf(path string) string {
 	sum := sha256.Sum256([]byte(path))
-	return tempPrefix + hex.EncodeToString(sum[:nameBytes]) + tempSuffix
+	return hex.EncodeToString(sum[:nameBytes])
 }
 
 // OwnPrefix begins the name of everything that a mirror puts beside the files it mirrors.

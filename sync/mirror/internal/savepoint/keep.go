@@ -54,6 +54,8 @@ type entry struct {
 	Mode     fs.FileMode `json:"mode,omitempty"`
 	UID      int         `json:"uid,omitempty"`
 	GID      int         `json:"gid,omitempty"`
+
+	Extras *fsys.Extras `json:"extras,omitempty"` // of a directory; nil: unknown
 }
 
 // key sorts a directory before what is in it. The roots of a directory and of one file there have different keys, which no path has.
@@ -201,6 +203,9 @@ func (p *Point) keep(r Root, t *tree.Tree, path string) (kind, error) {
 	case info.IsDir():
 		owner := info.Sys().(*syscall.Stat_t)
 		e.Kind, e.Mode, e.UID, e.GID = directory, fsys.DirModeOf(info), int(owner.Uid), int(owner.Gid)
+		if dir, err := t.Open(path); err == nil {
+			e.Extras = new(fsys.ExtrasOf(dir))
+		}
 	default:
 		e.Kind, e.Saved, e.Inode, e.Modified = file, layout.RandomHex(8), fsys.Inode(info), info.ModTime().UnixNano()
 		if err := t.Save(path, p.files, e.Saved); err != nil {

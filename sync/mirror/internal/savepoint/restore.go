@@ -159,6 +159,9 @@ func (r *restorer) clear(t *tree.Tree, e entry) (changed bool, err error) {
 	if e.Path == "." {
 		return false, r.clearRoot(t, e)
 	}
+	if err := t.RemoveParked(layout.Parked(e.Path)); fsys.AffectsAll(err) { // the mirror was stopped in the middle of a change
+		return false, err
+	}
 	info, err := t.Lstat(e.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), tree.IsObstacle(err):
@@ -249,5 +252,9 @@ func makeDir(above fsys.Dir, e entry) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.SetAttrs(e.UID, e.GID, e.Mode), dir.Close())
+	err = dir.SetAttrs(e.UID, e.GID, e.Mode)
+	if err == nil && e.Extras != nil {
+		err = fsys.SetExtras(dir, e.Mode, *e.Extras)
+	}
+	return errors.Join(err, dir.Close())
 }

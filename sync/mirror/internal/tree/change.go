@@ -190,57 +190,6 @@ func (t *Tree) MakeDirs(dir string) error {
 	return t.MakeDir(dir)
 }
 
-// WithoutDirs removes those of some directories that are empty, calls fn, and makes them again with their modes and owners.
-func (t *Tree) WithoutDirs(dirs []string, fn func()) (err error) {
-	removed := map[string]plan.Attrs{}
-	for _, dir := range slices.Backward(slices.Sorted(slices.Values(dirs))) { // children first
-		info, missing := t.Lstat(dir)
-		if missing != nil || !info.IsDir() {
-			continue
-		}
-		gone, _ := t.RemoveDir(dir) // its real removal reports the error
-		if gone {
-			removed[dir] = dirAttrsOf(info)
-		}
-	}
-	fn()
-	for _, dir := range slices.Sorted(maps.Keys(removed)) {
-		err = errors.Join(err, t.MakeDirWith(dir, removed[dir]))
-	}
-	return err
-}
-
-// DirsAbove returns the modes and owners of the existing directories above some paths, without the root.
-func (t *Tree) DirsAbove(paths []string) map[string]plan.Attrs {
-	dirs := map[string]plan.Attrs{}
-	for _, path := range paths {
-		for dir := layout.Parent(path); dir != "." && !dirs[dir].Valid; dir = layout.Parent(dir) {
-			if info, err := t.Lstat(dir); err == nil && info.IsDir() {
-				dirs[dir] = dirAttrsOf(info)
-			}
-		}
-	}
-	return dirs
-}
-
-func dirAttrsOf(info fs.FileInfo) plan.Attrs {
-	attrs := attrsOf(info)
-	attrs.Mode = fsys.DirModeOf(info)
-	return attrs
-}
-
-// MakeDirWith makes a directory unless it exists, and sets its mode and owner.
-func (t *Tree) MakeDirWith(dir string, attrs plan.Attrs) error {
-	if err := t.MakeDirFor(dir, attrs.Mode); err != nil {
-		return err
-	}
-	made, err := t.Open(dir)
-	if err != nil {
-		return err
-	}
-	return made.SetAttrs(int(attrs.UID), int(attrs.GID), attrs.Mode)
-}
-
 // RemoveDir removes a directory if it is empty, and reports whether it is gone now.
 func (t *Tree) RemoveDir(dir string) (gone bool, err error) {
 	info, err := t.Lstat(dir)

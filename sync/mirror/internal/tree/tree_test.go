@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,34 +37,5 @@ func TestFileThatItsOwnerMayNotRead(t *testing.T) {
 		if err := New(unreadable{top}, -1, -1, map[string]plan.Fingerprint{}).Observe(&i); err != nil || i.OnDisk.SameAsBase != same {
 			t.Errorf("from %s: the same %t, %v", at, i.OnDisk.SameAsBase, err)
 		}
-	}
-}
-
-func TestWithoutDirsGivesTheStickyBitBack(t *testing.T) {
-	t.Parallel()
-	const mode = fs.ModeDir | fs.ModeSticky | 0o777
-	dir := t.TempDir()
-	shared := filepath.Join(dir, "shared")
-	if err := errors.Join(os.Mkdir(shared, 0o700), os.Chmod(shared, mode)); err != nil {
-		t.Fatal(err)
-	}
-	top, err := fsys.OS{}.OpenDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer top.Close() //nolint:errcheck // opened for reading
-	files := Of(top)
-	defer files.CloseDirs()
-	var meanwhile error
-	err = files.WithoutDirs([]string{"shared"}, func() { _, meanwhile = os.Stat(shared) })
-	if err != nil || !errors.Is(meanwhile, fs.ErrNotExist) {
-		t.Fatalf("error %v; meanwhile %v, want no directory", err, meanwhile)
-	}
-	info, err := os.Stat(shared)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info.Mode() != mode {
-		t.Errorf("mode %s, want %s", info.Mode(), mode)
 	}
 }

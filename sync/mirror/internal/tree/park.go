@@ -1,0 +1,102 @@
+package tree
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+)
+
+// An empty directory that may have to return is parked: it gets a hidden name in its own parent, see layout.Parked. Making it again would
+// not do, because a service may not set the setgid bit, nor a user the owner or group of others.
+
+// NeedsParking reports whether a directory is empty except for parked ones, and MakeDir could not make it again as it is.
+func (t *Tree) NeedsParking(dir string) bool {
+	entries, err := t.Entries(dir)
+	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !layout.IsParked(e.Name()) }) {
+		return false
+	}
+	return len(entries) > 0 || !t.isLikeNew(dir)
+}
+
+// isLikeNew compares a directory with a new one beside it. What that inherits depends on the parent, the file system and the security
+// modules, so only a sample can tell.
+func (t *Tree) isLikeNew(dir string) bool {
+	sample := layout.TempBeside(dir)
+	defer t.RemoveDir(sample) //nolint:errcheck // the sweep will find it
+	if t.MakeDir(sample) != nil {
+		return false
+	}
+	has, err := t.settingsOf(dir)
+	gets, failed := t.settingsOf(sample)
+	return err == nil && failed == nil && has.equal(gets)
+}
+
+// dirSettings is all that an operator can set on a directory.
+type dirSettings struct {
+	mode     fs.FileMode
+	uid, gid uint32
+	extras   fsys.Extras
+}
+
+func (s dirSettings) equal(other dirSettings) bool {
+	return s.mode == other.mode && s.uid == other.uid && s.gid == other.gid && s.extras.Equal(other.extras)
+}
+
+func (t *Tree) settingsOf(dir string) (dirSettings, error) {
+	d, err := t.Open(dir)
+	if err != nil {
+		return dirSettings{}, err
+	}
+	info, err := d.Stat()
+	if err != nil {
+		return dirSettings{}, err
+	}
+	owner := attrsOf(info)
+	return dirSettings{mode: fsys.DirModeOf(info), uid: owner.UID, gid: owner.GID, extras: fsys.ExtrasOf(d)}, nil
+}
+
+// Park parks a directory with those in it. If they hold a file, they stay, and the error is ErrDirInWay.
+func (t *Tree) Park(dir string) error {
+	if err := t.Sync(); err != nil { // else a power cut could bring removed files back, under the hidden name
+		return err
+	}
+	if err := t.moveDir(dir, layout.Parked(dir)); err != nil {
+		return err
+	}
+	// A file may come until the directory has lost its name, so this test must follow the move.
+	if err := t.Walk(layout.Parked(dir), func(string) error { return ErrDirInWay }); err != nil {
+		return errors.Join(err, t.moveDir(layout.Parked(dir), dir))
+	}
+	return nil
+}
+
+// Unpark gives a parked directory its name back, in place of any empty ones. It does nothing if none is parked.
+func (t *Tree) Unpark(dir string) error {
+	_, err := t.Lstat(layout.Parked(dir))
+	if errors.Is(err, fs.ErrNotExist) || IsObstacle(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := t.RemoveEmptyDirs(dir); err != nil { // a command may have made them
+		return err
+	}
+	return t.moveDir(layout.Parked(dir), dir)
+}
+
+// RemoveParked removes a parked directory, given its hidden path. It is no error if there is none.
+func (t *Tree) RemoveParked(hidden string) error {
+	if _, err := t.Lstat(hidden); IsObstacle(err) { // a file has taken the name of a directory above it
+		return nil
+	}
+	return t.RemoveEmptyDirs(hidden)
+}
+
+func (t *Tree) moveDir(from, to string) error {
+	t.CloseDirs() // they are known by their paths
+	return t.Move(from, to)
+}
