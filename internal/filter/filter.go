@@ -148,6 +148,14 @@ func (f *Filter) SkipsDir(rel string) bool {
 	return !included || matchAny(f.exclude, segments)
 }
 
+// ExcludesAllIn reports whether a pattern such as dir/* or dir/** excludes everything in a directory, although not the directory itself.
+func (f *Filter) ExcludesAllIn(dir string) bool {
+	return slices.ContainsFunc(f.exclude, func(p []string) bool {
+		last := len(p) - 1
+		return last >= 0 && (p[last] == "*" || p[last] == "**") && covers(p[:last], strings.Split(dir, "/"))
+	})
+}
+
 // reaches reports whether a pattern may match something below a directory.
 func reaches(pattern, dir []string) bool {
 	for n := range min(len(pattern), len(dir)) {

@@ -73,7 +73,7 @@
 // denied.go has what a mirror does when its host may no longer read, and copies.go says which versions it has, for an erasure.
 // claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value. unfilled.go
 // removes a new directory that has no values. housekeeping.go has the rule for steps that nobody has asked for.
-// triggers.go carries the runs that are due across a restart.
+// triggers.go carries the runs that are due across a restart. local_skipped.go has the subdirectories that cannot be published.
 //
 // # Parts
 //
@@ -91,10 +91,11 @@
 //	ledger       records outcomes, and notifies the triggers             ledger.go, drift.go
 //	fetcher      reads from the source                                   fetch.go
 //	settler      local changes that are not complete yet                 push_quiet.go
+//	truncations  emptied files that are still open                       push_truncated.go
 //	mountGuard   file systems that come and go below the root            mounts.go
 //	rescuer      saves edits that have lost a conflict                   conflicts_save.go
 //	conflicts    finds such edits, and has the agent report them         conflicts.go
-//	hazards      files whose publication may do harm                     hazards.go
+//	hazards      files whose publication may do harm                     hazards.go, push_private.go
 //	publisher    writes local changes to the source                      push.go
 //	locker       asks for the restart lock; it outlasts the session      lock.go
 //	commands     starts check, trial and probe                           commands.go
@@ -104,6 +105,7 @@
 //	checker      has the check judge a change                            checker*.go
 //	editGuard    decides which local edits stay                          edits.go
 //	keeper       saves the files of others before they are replaced      replaced.go
+//	staleWriters replaced files that are open; it outlasts the session   place_writers.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go
 //	pruner       decides which emptied subdirectories stay               remove_dirs.go
 //	lastFiles    makes the hold of the last files a lasting one          remove_last.go

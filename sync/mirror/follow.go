@@ -201,7 +201,8 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			if err := s.checkExpiries(began); err != nil {
 				return synced, err
 			}
-			if s.dir.root.Check() == nil { // else the next pass meets the error
+			rootIsFine := s.dir.root.Check() == nil // else the next pass meets the error
+			if rootIsFine && !s.openFilesChanged() {
 				goto wait
 			}
 		case <-s.generations.unshareTime():
@@ -256,6 +257,11 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			retry.startOver()
 		}
 	}
+}
+
+// openFilesChanged reports whether a pass has to look at open files. No event says that one has rested, or that an old one is closed.
+func (s *session) openFilesChanged() bool {
+	return s.settler.mayHaveRested() || s.truncations.changed() || s.writers.dropEnded()
 }
 
 // watchEnded returns the error of the session for one that was received from its watch.

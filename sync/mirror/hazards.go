@@ -20,10 +20,12 @@ type hazards struct {
 	shelters  map[string]string     // what shelterOf has returned in this pass
 	sheltered map[string]layout.Set // by their directory, the files that other users can read on other hosts but not here
 	databases layout.Set            // files that have had a log beside them since the last full pass
+
+	privateValues layout.Set // public files whose values are private; see push_private.go
 }
 
 func newHazards(at site) *hazards {
-	return &hazards{site: at, shelters: map[string]string{}, sheltered: map[string]layout.Set{}, databases: layout.Set{}}
+	return &hazards{site: at, shelters: map[string]string{}, sheltered: map[string]layout.Set{}, databases: layout.Set{}, privateValues: layout.Set{}}
 }
 
 func (h *hazards) beginPass() {
@@ -34,6 +36,7 @@ func (h *hazards) beginPass() {
 	if h.todo.isFull() {
 		clear(h.sheltered)
 		clear(h.databases)
+		clear(h.privateValues)
 	}
 }
 
@@ -50,6 +53,7 @@ func (h *hazards) noteFile(i *plan.Item) {
 	if h == nil {
 		return
 	}
+	h.noteMode(i)
 	dir := layout.Parent(i.Path)
 	if !i.Ignored && i.IsPublic() && h.shelterOf(dir) != "" {
 		if h.sheltered[dir] == nil {
@@ -86,6 +90,7 @@ func (h *hazards) notes() (notes []string) {
 	if h == nil {
 		return nil
 	}
+	notes = h.privateNotes()
 	if len(h.sheltered) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(h.sheltered)))
 		notes = append(notes, fmt.Sprintf("only a private directory protects some files, first in %s: its mode is not published, so every user of "+

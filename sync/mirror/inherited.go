@@ -18,9 +18,8 @@ import (
 // a note until they are gone or its own. It finds their paths beside its journal.
 
 const (
-	inheritedFile  = ".inherited"
-	inheritedNamed = 10     // files in the note; a pass looks for no more
-	inheritedEnd   = "\x00" // between two paths
+	inheritedFile = ".inherited"
+	inheritedEnd  = "\x00" // between two paths
 )
 
 // inherited has the files that earlier mirrors have left in the directory.
@@ -69,7 +68,7 @@ func (s *session) inheritedNotes() []string {
 	if s.inherited == nil {
 		return nil
 	}
-	left := s.inherited.first(inheritedNamed+1, func(path string) bool {
+	left := s.inherited.first(namedInNote+1, func(path string) bool {
 		if _, own := s.j.Base(path); own {
 			return false
 		}
@@ -79,8 +78,5 @@ func (s *session) inheritedNotes() []string {
 	if len(left) == 0 {
 		return nil
 	}
-	if len(left) > inheritedNamed {
-		left[inheritedNamed] = "and more"
-	}
-	return []string{fmt.Sprintf("files of an earlier prefix are still here: %s: remove them unless the application needs them", strings.Join(left, ", "))}
+	return []string{fmt.Sprintf("files of an earlier prefix are still here: %s: remove them unless the application needs them", nameSome(left))}
 }

@@ -46,6 +46,7 @@ func (s *session) takeLocal() {
 	look := func(p string) {
 		s.todo.mark(p)
 		s.settler.touched(p)
+		s.truncations.touched(p)
 		delete(s.special, p)
 	}
 	for p := range c.Paths {
@@ -72,10 +73,10 @@ func (s *session) noteSpecial(path string) {
 	}
 }
 
-// scan marks the files on disk, if all of them have to be compared.
+// scan marks the files on disk, if all of them have to be compared, and else those of directories that it had to skip before.
 func (s *session) scan() error {
-	if !s.todo.isFull() || !s.o.publishes() {
-		return nil
+	if err := s.rescanSkipped(); err != nil || !s.todo.isFull() || !s.o.publishes() {
+		return err
 	}
 	clear(s.special)
 	return s.markBelow(".")
@@ -95,7 +96,7 @@ func (s *session) markBelow(dir string) error {
 		s.noteSpecial(dir)
 		return nil
 	case err != nil:
-		return s.todo.fail(dir, err)
+		return s.skip(dir, err)
 	}
 	for _, e := range entries {
 		rel := layout.Join(dir, e.Name())

@@ -83,6 +83,7 @@ type runState struct {
 	fetches  fetchWait
 	settings *settingsTrial // nil: they are not on trial
 	lookout  *lookout       // nil: there is no probe, or Run does not run
+	writers  *staleWriters  // nil: the mode is not both
 	lost     lostFiles
 	outage   *outage
 	hadRoot  bool // a session of this run has opened the directory
@@ -195,6 +196,8 @@ func (m *Mirror) Run(ctx context.Context) error {
 	m.outage.recallRenewals()
 	m.settings = m.findSettingsTrial()
 	defer m.settings.close()
+	m.writers = m.findStaleWriters()
+	defer m.writers.close()
 	m.begin(j)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = m.o.Triggers.Run(ctx, done) }) // it returns nil only
@@ -247,6 +250,8 @@ func (m *Mirror) Once(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, j.Close()) }()
+	m.writers = m.findStaleWriters()
+	defer m.writers.close()
 	m.begin(j)
 	err = m.once(ctx, j)
 	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRetained) {

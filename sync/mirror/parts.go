@@ -59,12 +59,13 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 		at.lock = m.lock
 	}
 	at.guarded = at.waves() || o.onceFollowsOthers() || o.canRefuse()
-	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}
+	s := &session{site: at, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}, skipped: skippedDirs{}}
 	openFor := maxOpen
 	if use != forPreview {
 		s.series, s.settings, s.settleFor = &m.series, m.settings, m.settle
 		s.lookout = m.lookout
 		s.lost = &m.lost
+		s.writers = m.writers
 	}
 	if use == forOnce {
 		openFor = plan.MaxSettling
@@ -81,6 +82,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
+		s.truncations = &truncations{site: at, settler: s.settler, fetcher: s.fetcher, saves: use != forPreview}
 		s.hazards = newHazards(at)
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
@@ -105,6 +107,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings, staging: &staging{}}
 	if use != forPreview {
 		s.placer.staging = &m.staging
+		s.placer.writers = m.writers
 	}
 	prunes := &pruner{site: at, placer: s.placer, checker: checks}
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}

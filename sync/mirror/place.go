@@ -29,6 +29,7 @@ type placer struct {
 	keeper   *keeper
 	settings *settingsTrial
 	staging  *staging
+	writers  *staleWriters
 
 	unjudged []string // directories that may go, see dropDirs
 }

@@ -31,7 +31,7 @@ func (pl *placer) putInPlace(f staged) error {
 	case f.item.OnDisk.Kind == plan.Directory:
 		err = tree.ErrChanged // what is there now was not seen yet
 	default:
-		err = pl.dir.files().ReplaceObserved(f.item, f.temp)
+		err = pl.writers.during(pl.dir.files(), f.item, func() error { return pl.dir.files().ReplaceObserved(f.item, f.temp) })
 	}
 	if errors.Is(err, tree.ErrEditAside) {
 		pl.keeper.keepAside(f.temp, f.item.Path)
@@ -61,7 +61,7 @@ func (pl *placer) removeFile(i plan.Item) error {
 	if pl.o.Mode != ModeBoth {
 		return pl.dir.files().Remove(i.Path)
 	}
-	err := pl.dir.files().RemoveObserved(i)
+	err := pl.writers.during(pl.dir.files(), i, func() error { return pl.dir.files().RemoveObserved(i) })
 	if errors.Is(err, tree.ErrEditAside) {
 		temp := layout.Join(layout.Parent(i.Path), layout.RemovedName(i.Path))
 		pl.keeper.keepAside(temp, i.Path)

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"encoding/json"
 	"io/fs"
 	"maps"
 	"os"
@@ -63,24 +62,13 @@ func (l *ledger) loadPrivate() {
 	if l.once {
 		return
 	}
-	var saved map[string]formerMode
-	text, err := l.state.ReadFile(madePrivateFile)
-	if err == nil && json.Unmarshal(text, &saved) == nil {
-		maps.Copy(l.madePrivate, saved)
-	}
+	l.madePrivate = recall[formerMode](l.state, madePrivateFile)
 }
 
-// savePrivate ignores errors, after which only the next session has another note.
 func (l *ledger) savePrivate() {
-	if l.once {
-		return
+	if !l.once {
+		remember(l.state, madePrivateFile, l.madePrivate)
 	}
-	if len(l.madePrivate) == 0 {
-		_ = l.state.RemoveFile(madePrivateFile)
-		return
-	}
-	text, _ := json.Marshal(l.madePrivate) // numbers and times of today always have an encoding
-	_ = l.state.WriteFile(madePrivateFile, text)
 }
 
 // privateNotes returns the note about these files, if any is left.
@@ -102,6 +90,11 @@ func (l *ledger) privateNotes() []string {
 	if len(l.madePrivate) < before {
 		l.savePrivate()
 	}
+	return describePrivate(left)
+}
+
+// describePrivate returns the note for the first of the changes, if there is one.
+func describePrivate(left []private.Change) []string {
 	switch len(left) {
 	case 0:
 		return nil

@@ -31,6 +31,7 @@ type settler struct {
 	local    *dirwatch.Watch      // nil: the directory is not watched
 	settling map[string]time.Time // local changes that wait until all are complete -> since when
 	missing  map[string]time.Time // since when files that the mirror knows are gone, for as long as that is looked at
+	rests    time.Time            // when the first of the open files will have been left alone for long; zero: none waits
 }
 
 func newSettler(dir *workdir, publishes bool, settleFor, openFor time.Duration) *settler {
@@ -88,15 +89,33 @@ func (st *settler) isRecent(i plan.Item, missing map[string]time.Time) bool {
 // beingWritten reports whether a program still has the item's file open for writing, and has not left it alone for long.
 func (st *settler) beingWritten(i plan.Item) bool {
 	mayWait := st.settleFor != 0 && i.Waited < st.openFor
-	leftAlone := time.Since(time.Unix(0, i.OnDisk.Fingerprint.ChangeTime)) >= plan.MaxSettling
-	if i.OnDisk.Kind != plan.Regular || !mayWait || leftAlone {
+	rests := time.Unix(0, i.OnDisk.Fingerprint.ChangeTime).Add(plan.MaxSettling)
+	if i.OnDisk.Kind != plan.Regular || !mayWait || !time.Now().Before(rests) {
 		return false
 	}
-	if open, known := st.dir.files().OpenForWriting(i.Path); known {
-		return open
+	open, _ := st.isOpen(i.Path)
+	if open && (st.rests.IsZero() || rests.Before(st.rests)) {
+		st.rests = rests
 	}
-	return !st.local.OpenSince(i.Path).IsZero()
+	return open
 }
+
+// isOpen reports whether a file is open for writing. Where the kernel does not say, the answer is what the watch has seen.
+func (st *settler) isOpen(path string) (open, byKernel bool) {
+	if open, known := st.dir.files().OpenForWriting(path); known {
+		return open, true
+	}
+	return !st.local.OpenSince(path).IsZero(), false
+}
+
+// beginPlan returns the function for plan.Rules.BeingWritten.
+func (st *settler) beginPlan() func(plan.Item) bool {
+	st.rests = time.Time{}
+	return st.beingWritten
+}
+
+// mayHaveRested reports whether an open file that waits may have been left alone for long enough by now.
+func (st *settler) mayHaveRested() bool { return !st.rests.IsZero() && time.Now().After(st.rests) }
 
 // waitingSince returns since when a path has been among the local changes that wait.
 func (st *settler) waitingSince(path string) time.Time {

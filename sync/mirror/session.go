@@ -41,6 +41,8 @@ type session struct {
 	local     *dirwatch.Watch // nil: this session ends when everything is done
 	unwatched string          // why some local changes are found late
 	special   layout.Set      // links and devices, which are not published
+	skipped   skippedDirs     // subdirectories that are not published
+	writers   *staleWriters   // it outlasts the session; nil unless the mode is both
 	inherited *inherited      // nil: the session has opened no root
 
 	renewals    *renewals
@@ -65,8 +67,9 @@ type session struct {
 	restorer    *restorer
 	rollback    *rollback
 	applier     *applier
-	hazards     *hazards    // nil: the mirror pulls
-	mounts      *mountGuard // nil: the mirror pulls
+	truncations *truncations // nil: the mirror pulls
+	hazards     *hazards     // nil: the mirror pulls
+	mounts      *mountGuard  // nil: the mirror pulls
 }
 
 // errStartAgain ends a session whose assumptions no longer hold. Run starts the next one without reporting a failure.
@@ -356,8 +359,16 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 	if err := errors.Join(s.hold(p), s.stepper.Learn(p.InSync)); err != nil {
 		return err
 	}
+	if s.o.Mode == ModePush && s.o.Drift == DriftReport {
+		if err := s.publisher.adoptOpened(ctx, p); err != nil {
+			return err
+		}
+	}
 	for _, i := range p.Drifted {
 		s.todo.done(i.Path)
+		if s.o.Mode == ModeBoth && i.OnDisk.Kind == plan.Other {
+			s.todo.noteLinked(i.Path)
+		}
 		if s.o.Drift == DriftReport {
 			s.todo.noteDrifted(i.Path, driftReason(s.o.Mode, i))
 		}
@@ -418,7 +429,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			s.todo.forget(path)
 			s.hazards.noteName(path)
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
-			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored) {
+			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored || s.skipped.covers(path)) {
 				none = append(none, path)
 				s.todo.done(path)
 				continue
@@ -441,13 +452,18 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 		}
 	}, plan.Rules{
 		Direction: s.o.Mode.direction(), PreserveMode: s.o.PreserveMode, RestoreDrift: s.o.Drift == DriftRestore, Guarded: s.guarded,
-		Owned: s.j.FileCount(), MaxDelete: s.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, BeingWritten: s.settler.beingWritten,
-		Stalled: s.stepper.Stalled(),
+		Owned: s.j.FileCount(), MaxDelete: s.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, Stalled: s.stepper.Stalled(),
+		BeingWritten: s.settler.beginPlan(), Truncated: s.truncations.beginPlan(),
 	})
 	p.Unmanaged = none
 	s.settler.setMissing(missing)
 	s.noteAbsent(&p)
-	return p, general
+	s.failSkipped()
+	if general != nil {
+		return p, general
+	}
+	err = s.truncations.endPlan(ctx, &p)
+	return p, err
 }
 
 // explainMarked returns the paths of the next plan, and finds their causes. They are sorted, since neighbours share open directories.

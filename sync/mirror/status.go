@@ -268,6 +268,13 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
+	if len(found.linked) > 0 {
+		notes = append(notes, fmt.Sprintf("a link or a device in place of a file is not published: %s; other hosts keep the old content, "+
+			"and the next change of the value replaces the link", nameSome(slices.Sorted(maps.Keys(found.linked)))))
+	}
+	notes = append(notes, s.skipped.notes()...)
+	notes = append(notes, s.truncations.notes()...)
+	notes = append(notes, s.writers.notes()...)
 	notes = append(notes, s.hazards.notes()...)
 	notes = append(notes, s.inheritedNotes()...)
 	notes = append(notes, s.ledger.privateNotes()...)
@@ -314,6 +321,17 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, why)
 	}
 	return append(notes, s.ledger.rewriteNotes()...)
+}
+
+// namedInNote is how many paths a note names.
+const namedInNote = 10
+
+// nameSome lists the first paths for a note. It does not count the others, because each new text is logged.
+func nameSome(paths []string) string {
+	if len(paths) > namedInNote {
+		return strings.Join(paths[:namedInNote], ", ") + ", and more"
+	}
+	return strings.Join(paths, ", ")
 }
 
 // Progress says how far a mirror is with one path.

@@ -27,7 +27,8 @@ type worklist struct {
 func newWorklist(prefix string) *worklist {
 	return &worklist{prefix: prefix, dirty: map[string]record.Version{}, findings: findings{
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{},
-		taken: map[string]string{}, loose: layout.Set{}, lostAttributes: map[string]string{}, lostOwners: map[string]string{},
+		taken: map[string]string{}, loose: layout.Set{}, linked: layout.Set{},
+		lostAttributes: map[string]string{}, lostOwners: map[string]string{},
 	}}
 }
 
@@ -40,6 +41,7 @@ type findings struct {
 	drifted        map[string]string // the file differs from the source, and that is only reported -> how
 	taken          map[string]string // its file belongs to a template or to another path -> to which
 	loose          layout.Set        // public files whose mode the file system does not keep
+	linked         layout.Set        // in ModeBoth, a link or a device has taken the place of the file
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
 	lostOwners     map[string]string // files that have lost their owner, where that is no failure -> why
@@ -53,6 +55,7 @@ func (f *findings) noteRetained(path, why string)         { f.retained[path] = w
 func (f *findings) noteDrifted(path, how string)          { f.drifted[path] = how }
 func (f *findings) noteTaken(path, by string)             { f.taken[path] = by }
 func (f *findings) noteLoose(path string)                 { f.loose[path] = true }
+func (f *findings) noteLinked(path string)                { f.linked[path] = true }
 func (f *findings) noteLostAttributes(path, which string) { f.lostAttributes[path] = which }
 func (f *findings) noteLostOwner(path, why string)        { f.lostOwners[path] = why }
 func (f *findings) noteUncomposable(path string)          { f.uncomposable = path }
@@ -85,6 +88,7 @@ func (f *findings) forget(path string) {
 	delete(f.drifted, path)
 	delete(f.taken, path)
 	delete(f.loose, path)
+	delete(f.linked, path)
 }
 
 func (w *worklist) mark(path string) {

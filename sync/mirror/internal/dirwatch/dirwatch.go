@@ -151,13 +151,15 @@ func (w *Watch) Close() {
 	}
 }
 
-// add watches a directory and those below it, except what the mirror leaves out.
+// add watches a directory and those below it, except what the mirror leaves out or may not read. The mirror reports the latter itself.
 func (w *Watch) add(dir string) error {
 	if w.o.Flat {
 		return w.inotify.add(dir)
 	}
 	return filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
 		switch {
+		case errors.Is(err, fs.ErrPermission) && p != w.o.Dir:
+			return fs.SkipDir
 		case errors.Is(err, fs.ErrNotExist), err == nil && !e.IsDir():
 			return nil
 		case err != nil:
@@ -165,7 +167,11 @@ func (w *Watch) add(dir string) error {
 		case p != w.o.Dir && !w.o.Concerns(record.Relative(w.o.Dir, p), true):
 			return fs.SkipDir
 		}
-		return w.inotify.add(p)
+		err = w.inotify.add(p)
+		if errors.Is(err, fs.ErrPermission) && p != w.o.Dir {
+			return fs.SkipDir
+		}
+		return err
 	})
 }
 
@@ -188,7 +194,8 @@ func (w *Watch) note(path string, events uint32) {
 		return
 	}
 	var err error
-	if dir && is(unix.IN_CREATE|unix.IN_MOVED_TO) {
+	mayBeReadableNow := w.o.Publishes && is(unix.IN_ATTRIB)
+	if dir && (is(unix.IN_CREATE|unix.IN_MOVED_TO) || mayBeReadableNow) {
 		err = w.add(path)
 		if err != nil {
 			w.missed(err)

@@ -168,7 +168,7 @@ func decideBoth(i Item, preserve bool) action {
 	case !local:
 		return remove
 	case i.OnDisk.Kind == Other && i.HasBase && !remote:
-		return write // a link or a device is no content: the file comes back
+		return keep // a link or a device is no content, and no removal either
 	case !remote && i.OnDisk.Kind == Regular:
 		return push
 	case !remote:

@@ -34,10 +34,11 @@ type Plan struct {
 	Forget      []Item // no longer the mirror's, with nothing to remove
 
 	// Changes of the source.
-	Push     []Item
-	Delete   []Item
-	Conflict []Item // edited on both sides
-	Settling []Item // local changes that may not be complete yet
+	Push      []Item
+	Delete    []Item
+	Conflict  []Item // edited on both sides
+	Settling  []Item // local changes that may not be complete yet
+	Truncated []Item // settled, but they wait for content without a limit; no other path waits for them
 
 	// Removals that wait.
 	Held         []Item   // too many at once
@@ -98,6 +99,7 @@ type Rules struct {
 	MaxDelete    float64         // share of Owned that may be removed at once
 	Confirmed    layout.Set      // removals that an operator agreed to on this host
 	BeingWritten func(Item) bool // reports whether a program still writes the file; nil: none does
+	Truncated    func(Item) bool // reports whether a program has emptied the file, and still has it open; nil: none has
 }
 
 // Make decides about each item, then applies the rules that concern several items together.
@@ -137,7 +139,9 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 			*lists[a] = append(*lists[a], i)
 		}
 	}
-	p.holdBack(r.BeingWritten)
+	p.findUnsettled(r.BeingWritten)
+	p.setTruncatedAside(r.Truncated)
+	p.holdBack()
 	var heldDrops []Item
 	p.Delete, heldDrops = r.limitRemovals(p.Delete)
 	if r.Stalled && r.MaxDelete < 1 && p.findsAllMissing(r.Owned) { // Emptied would end when the files that wait are written
@@ -278,15 +282,37 @@ func Chunks(items []Item, size int) iter.Seq[[]Item] {
 // MaxSettling is how long changes wait for an unsettled file, and how long an open file must have been left alone.
 const MaxSettling = 30 * time.Second
 
-// holdBack moves the local changes that have to wait to p.Settling: the unsettled ones, and all others while one of those has not
-// been so for long, but not longer than MaxSettling. Removals that were held do not wait, since an agreement to them counts for one
-// pass.
-func (p *Plan) holdBack(open func(Item) bool) {
-	together, late := false, false
+// findUnsettled sets RecentlyModified for the local changes whose files are still being written.
+func (p *Plan) findUnsettled(open func(Item) bool) {
 	for _, list := range [][]Item{p.Push, p.Conflict, p.Delete} {
 		for n := range list {
 			i := &list[n]
 			i.RecentlyModified = !i.Base.Held && (i.RecentlyModified || open != nil && open(*i))
+		}
+	}
+}
+
+// setTruncatedAside moves the truncated files that have settled to p.Truncated. One that loses its conflict stays: it is not
+// published, and the incoming change must not wait.
+func (p *Plan) setTruncatedAside(truncated func(Item) bool) {
+	setAside := func(i Item) bool {
+		waits := truncated != nil && truncated(i) && !i.RecentlyModified
+		if waits {
+			p.Truncated = append(p.Truncated, i)
+		}
+		return waits
+	}
+	p.Push = slices.DeleteFunc(p.Push, setAside)
+	p.Conflict = slices.DeleteFunc(p.Conflict, func(i Item) bool { return i.LocalWins() && setAside(i) })
+}
+
+// holdBack moves the local changes that have to wait to p.Settling: the unsettled ones, and all others while one of those has not
+// been so for long, but not longer than MaxSettling. Removals that were held do not wait, since an agreement to them counts for one
+// pass.
+func (p *Plan) holdBack() {
+	together, late := false, false
+	for _, list := range [][]Item{p.Push, p.Conflict, p.Delete} {
+		for _, i := range list {
 			together = together || i.RecentlyModified && i.Waited < MaxSettling
 			late = late || !i.RecentlyModified && i.Waited >= MaxSettling
 		}

@@ -198,3 +198,17 @@ func TestLocalChangesSettleTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestTruncatedFileNeitherHoldsNorHurriesOthers(t *testing.T) {
+	t.Parallel()
+	file := OnDisk{Kind: Regular}
+	truncated := Item{Path: "truncated", OnDisk: file, Waited: MaxSettling}
+	settled, fresh := Item{Path: "settled", OnDisk: file}, Item{Path: "fresh", OnDisk: file, RecentlyModified: true}
+	rules := Rules{Direction: Push, Truncated: func(i Item) bool { return i.Path == truncated.Path }}
+	if p := Make(slices.Values([]Item{truncated, settled}), rules); len(p.Truncated) != 1 || !slices.Equal(Paths(p.Push), []string{"settled"}) {
+		t.Errorf("beside a settled file: %v are published, %v truncated", Paths(p.Push), Paths(p.Truncated))
+	}
+	if p := Make(slices.Values([]Item{truncated, settled, fresh}), rules); len(p.Push) != 0 {
+		t.Errorf("beside a fresh file: %v are published", Paths(p.Push))
+	}
+}

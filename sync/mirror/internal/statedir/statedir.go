@@ -6,6 +6,8 @@
 //	NAME.refill              the check judges the refill of the directory, or has refused it
 //	NAME.inherited           the files that an earlier prefix has left
 //	NAME.private             the files that the mirror has made private
+//	NAME.truncated           emptied files that only the watch has seen open
+//	NAME.writers             replaced files that a program still has open
 //	NAME.unprobed            the probe has yet to succeed after a forced step
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
