@@ -22,6 +22,9 @@ const (
 	// followerReturns is how long the follower of the services of groups may be away before that is a fault. After a crash or reboot it
 	// tries its file again, so `services apply --wait` has no answer yet.
 	followerReturns = 30 * time.Second
+	// startGrace is how long a wait expects the services that have not reported since the agent's start. At a boot they start after it,
+	// and after its restart they have to connect again.
+	startGrace = 30 * time.Second
 )
 
 // mirrorAnswer is what a service has said about a version of a path, and when.
@@ -53,19 +56,25 @@ func (one *service) file(p progress.PathVersion) fileState {
 	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 }
 
-// files returns file of all services.
+// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault.
 func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		f := one.file(p)
 		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
-		if behind && one.followsGroups() && s.isOfOwnGroup(p.Path) {
+		followerComes := behind && one.followsGroups() && s.isOfOwnGroup(p.Path)
+		if followerComes || (f.mirrored && one.mayStillReport()) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
 		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot(), one.status.GetMode() == api.ModeTemplate})
 	}
 	return all
+}
+
+// mayStillReport reports whether the service is known only from before the agent's start, and is within startGrace.
+func (one *service) mayStillReport() bool {
+	return one.seen.IsZero() && !one.gone.IsZero() && time.Since(one.gone) < startGrace
 }
 
 // followsGroups reports whether the service is the follower of the services of groups, and runs or is about to.

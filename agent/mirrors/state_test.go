@@ -134,6 +134,9 @@ func TestServiceIsKnownByItsJournal(t *testing.T) {
 			if restarts {
 				s, _ = newServices(nil, file, quiet())
 			}
+			for _, one := range s.list {
+				one.gone = one.gone.Add(-startGrace)
+			}
 			_, _, _ = s.take(proto.CloneOf(c.next))
 			fault := progressOf(s, progress.PathVersion{Path: "/p/a", Version: at(1)}).Fault
 			if strings.Contains(fault, "does not run") == c.continues {

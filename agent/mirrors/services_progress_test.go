@@ -1,0 +1,55 @@
+package mirrors
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/internal/progress"
+)
+
+func TestWaitExpectsAServiceOnlyAfterTheStartOfTheAgent(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "services.json")
+	bubble.Test(t, func(t *testing.T) {
+		var s *services
+		start := func() {
+			var err error
+			s, err = newServices(nil, file, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		runAndStop := func() {
+			r := report("/srv/files", "pull")
+			if _, _, err := s.take(r); err != nil {
+				t.Fatal(err)
+			}
+			s.ended(r.GetId())
+			s.save()
+		}
+		wantFault := func(when string, want bool) {
+			t.Helper()
+			p := progress.PathVersion{Path: "/p/a", Version: record.Version{HLC: 1}}
+			if got := progressOf(s, p); !got.Mirrored || got.Stage != progress.StageNone || (got.Fault != "") != want {
+				t.Errorf("%s: %+v", when, got)
+			}
+			if s.states([]progress.PathVersion{p})[0].runs() {
+				t.Errorf("%s: the waves wait for it", when)
+			}
+		}
+		start()
+		runAndStop()
+		wantFault("it has stopped under a running agent", true)
+		start()
+		wantFault("the agent has just started", false)
+		time.Sleep(startGrace)
+		wantFault("it stays away", true)
+		start()
+		runAndStop()
+		wantFault("it has reported and stopped within the grace", true)
+	})
+}
