@@ -18,7 +18,7 @@ import (
 
 const (
 	waitTime = 10 * time.Second // without --timeout
-	maxWait  = 10 * time.Minute // as long as an agent waits
+	maxWait  = 10 * time.Minute // as long as an agent waits in one call
 )
 
 // AddWaitFlags adds --wait and --for to a command.
@@ -83,8 +83,8 @@ func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string,
 	return ids, nil
 }
 
-// askWait asks the agent to wait. With a timeout of 0 the agent chooses one.
-func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeout time.Duration) (*apiv1.WaitResponse, error) {
+// askOnce is askWait for a timeout of at most maxWait.
+func (w *Writer) askOnce(ctx context.Context, question *apiv1.WaitRequest, timeout time.Duration) (*apiv1.WaitResponse, error) {
 	if timeout > 0 {
 		question.Timeout = durationpb.New(timeout)
 	}
@@ -100,7 +100,7 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 			return nil, err // interrupted
 		}
 		hasNewFields := len(question.GetVersions()) > 0 || question.GetUnchanged() || question.GetCatchUp() != ""
-		if e.Code == api.CodeBadRequest && hasNewFields && timeout <= maxWait {
+		if e.Code == api.CodeBadRequest && hasNewFields {
 			return nil, errOlderAgent
 		}
 		return nil, api.Errorf("replicas", "stored on this agent, but the state of the others is unknown: %w", e).WithHint("%s", e.Hint)
