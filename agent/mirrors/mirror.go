@@ -261,7 +261,7 @@ func describeStopped(paths []string) string {
 	if len(paths) == 1 {
 		return paths[0] + " is stopped"
 	}
-	return fmt.Sprintf("%s and %d more values with a TTL are stopped", paths[0], len(paths)-1)
+	return fmt.Sprintf("%s and %d more values are stopped", paths[0], len(paths)-1)
 }
 
 // runs reports whether a mirror of the configuration is started.

@@ -169,7 +169,8 @@ func timeOf(t *timestamppb.Timestamp) time.Time {
 
 // absenceOf returns the reason that counts in an answer about a version. Deleted is Confirmed or Gone.
 func absenceOf(a *apiv1.KnownResponse_Answer, v record.Version, deleted mirror.Absence) mirror.Absence {
-	known := a.GetKnown() || v.IsZero() && (a.GetRollout() || a.GetAccepted()) // a new path has no earlier version to wait for
+	hasCause := a.GetRollout() || a.GetMissedRollout() || a.GetAccepted()
+	known := a.GetKnown() || (v.IsZero() && hasCause) // a new path has no earlier version to wait for
 	switch {
 	case !known:
 		return mirror.Late
@@ -187,6 +188,8 @@ func absenceOf(a *apiv1.KnownResponse_Answer, v record.Version, deleted mirror.A
 		return mirror.Expired
 	case a.GetRevoked() && deleted == mirror.Gone:
 		return mirror.Revoked
+	case a.GetMissedRollout() && deleted == mirror.Gone:
+		return mirror.Missed
 	}
 	return deleted
 }

@@ -17,6 +17,8 @@ type View struct {
 	changes map[string]pathChange // by path
 	taken   []string              // prefixes whose rollout has reached this host
 	loaded  map[string]bool       // prefixes whose rollout was looked for; true: there was one within a day
+
+	lastWrites map[string][]record.ID // by prefix, as far as Missed has looked: the writes that have ended its rollouts
 }
 
 // pathChange is the change of one path by a rollout.
@@ -26,7 +28,7 @@ type pathChange struct {
 }
 
 func newView(n snapshot) *View {
-	return &View{snapshot: n, loaded: map[string]bool{}, changes: map[string]pathChange{}}
+	return &View{snapshot: n, loaded: map[string]bool{}, changes: map[string]pathChange{}, lastWrites: map[string][]record.ID{}}
 }
 
 // load takes in the rollout of a prefix, if there is one that has reached this host.
@@ -119,6 +121,30 @@ func (n *View) ByRollout(path string, v record.Version) (bool, error) {
 		return changed, err
 	}
 	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool { return n.endedWith(at, v) && n.hasTaken(at) }), nil
+}
+
+// Missed reports whether the write of a version or delete has ended a rollout. Unless the version is ByRollout, the steps have missed this
+// host. It then has to test the write, but not together with a stopped change: other hosts run it without that.
+func (n *View) Missed(path string, v record.Version) bool {
+	return slices.ContainsFunc(prefixesOf(path[:strings.LastIndexByte(path, '/')]), func(prefix string) bool {
+		return slices.Contains(n.lastWritesOf(prefix), v.Write)
+	})
+}
+
+// lastWritesOf returns the writes that have deleted a plan of a prefix.
+func (n *View) lastWritesOf(prefix string) []record.ID {
+	writes, known := n.lastWrites[prefix]
+	if known {
+		return writes
+	}
+	history, _ := n.History(rollout.PlanPath(prefix), false) // without it the write is an ordinary one
+	for _, item := range history {
+		if item.Deleted {
+			writes = append(writes, item.Version.Write)
+		}
+	}
+	n.lastWrites[prefix] = writes
+	return writes
 }
 
 // hasTaken reports whether this host has taken the last rollout that had a value at a path. One write has put that value and its plan.

@@ -157,6 +157,7 @@ const (
 	TakenBack = step.TakenBack // Confirmed: it was the version of a rollout, which was taken back
 	Accepted  = step.Accepted  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
 	Renewed   = step.Renewed   // only of Composer.Explain: see Lifetime.RenewedAs
+	Missed    = step.Missed    // the last write of a rollout has replaced it, and the steps of that rollout have missed this host
 )
 
 // Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing

@@ -220,7 +220,7 @@ type valueStep struct {
 	from  record.Version // zero: there was no value, or it has expired, was dropped or was revoked
 	to    record.Version // zero: there is no value
 	by    record.Version // the present version, or the delete; zero: the step may not wait
-	lasts bool           // it puts or deletes a value without a TTL, so its whole write waits
+	lasts bool           // it puts or deletes a value without a TTL, and is no rollout that this host has missed, so its whole write waits
 }
 
 // stepsTo returns the steps from the last text to what a rendering has used, if they may wait and are not held already. What the last text
@@ -282,6 +282,7 @@ func (f *fallback) learnSteps(ctx context.Context, before, now mirror.Values) er
 		if v.IsZero() { // without a delete it has expired, and must not stay
 			st.by, st.lasts = ended[path].Deleted, until.IsZero()
 		}
+		st.lasts = st.lasts && causes[path] != mirror.Missed
 		expired := !until.IsZero() && !until.After(time.Now())
 		if expired || dropped[path] || causes[path] == mirror.Revoked {
 			st.from = record.Version{}

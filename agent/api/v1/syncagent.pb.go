@@ -13341,6 +13341,8 @@ type KnownResponse_Answer struct {
 	Revoked bool `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	// Only for requests with the header Syncagent-Files: a rollout decides what the path shows, or has ended with that.
 	Rollout bool `protobuf:"varint,8,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// Only with that header: the last write of a rollout has put or deleted what the path shows, and rollout is false.
+	MissedRollout bool `protobuf:"varint,25,opt,name=missed_rollout,json=missedRollout,proto3" json:"missed_rollout,omitempty"`
 	// Somebody told all hosts to take what the path shows, though waves or commands have stopped it.
 	Accepted bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	// The policy does not let the agent read the path, or the identity that calls. It is false if only local_rules stand in the way.
@@ -13440,6 +13442,13 @@ func (x *KnownResponse_Answer) GetRevoked() bool {
 func (x *KnownResponse_Answer) GetRollout() bool {
 	if x != nil {
 		return x.Rollout
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetMissedRollout() bool {
+	if x != nil {
+		return x.MissedRollout
 	}
 	return false
 }
@@ -13736,7 +13745,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xd6\x05\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xfd\x05\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
 	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1ak\n" +
@@ -13744,7 +13753,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
-	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xd7\x03\n" +
+	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xfe\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -13754,7 +13763,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"taken_back\x18\x05 \x01(\bR\ttakenBack\x12\x18\n" +
 	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x18\n" +
 	"\arevoked\x18\a \x01(\bR\arevoked\x12\x18\n" +
-	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
+	"\arollout\x18\b \x01(\bR\arollout\x12%\n" +
+	"\x0emissed_rollout\x18\x19 \x01(\bR\rmissedRollout\x12\x1a\n" +
 	"\baccepted\x18\t \x01(\bR\baccepted\x12(\n" +
 	"\x10denied_by_policy\x18\x17 \x01(\bR\x0edeniedByPolicy\x124\n" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +

@@ -135,6 +135,7 @@ type (
 	}
 	rollouts interface {
 		ByRollout(path string, v record.Version) (bool, error)
+		Missed(path string, v record.Version) bool
 	}
 )
 
@@ -145,6 +146,7 @@ func explain(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string, v, 
 	}
 	if r, ok := snap.(rollouts); ok && err == nil {
 		answer.Rollout, err = r.ByRollout(path, shown)
+		answer.MissedRollout = !answer.GetRollout() && r.Missed(path, shown)
 	}
 	if err != nil || shown.IsZero() {
 		return err

@@ -85,3 +85,8 @@ func (s sharedSnapshot) ByRollout(path string, v record.Version) (bool, error) {
 	}
 	return false, nil
 }
+
+func (s sharedSnapshot) Missed(path string, v record.Version) bool {
+	inner, ok := s.Snapshot.(rollouts)
+	return ok && inner.Missed(path, v)
+}

@@ -18,6 +18,8 @@ import (
 // that is stopped too, later ones pass again, while its values wait to be replaced, retried or lifted. When the first change ends, the
 // oldest of them takes its place.
 //
+// The same holds for the last write of a rollout whose steps have missed this host, if the mirror has waves.
+//
 // A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups: in halves
 // after a check, and otherwise one by one.
 //
@@ -28,8 +30,12 @@ type difference struct {
 	Planned
 	by       record.Version // the next version, or the delete; zero: not known
 	expires  bool           // the next version has a TTL, or it deletes one that has
+	missed   bool           // its cause is Missed
 	accepted bool           // by an operator, for all hosts
 }
+
+// mayPass reports whether the difference is of a kind that does not wait for a stopped change.
+func (d difference) mayPass() bool { return d.expires || d.missed }
 
 // itemDifferences returns the differences of a mirror that shows values as they are.
 func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
@@ -40,7 +46,8 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 		}
 		p := s.planned(i)
 		by := cmp.Or(p.Version, s.lifetimes[p.Path].Deleted)
-		all = append(all, difference{Planned: p, by: by, expires: !expires.IsZero(), accepted: s.causes[i.Path] == Accepted})
+		why := s.causes[i.Path]
+		all = append(all, difference{Planned: p, by: by, expires: !expires.IsZero(), missed: why == Missed, accepted: why == Accepted})
 	}
 	return all
 }
@@ -74,14 +81,14 @@ func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, er
 	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
 	stopped, aside := separate(all.differences, stop)
 	switch {
-	case len(stopped) > 0: // else all have a TTL
+	case len(stopped) > 0: // else all may pass
 	case refused:
 		stopped, aside = oneWrite(aside, 0)
 	default: // another host names one write, and the others are asked about on their own
 		stopped = writeOf(aside, turn.Culprit)
 	}
 	for _, d := range stopped {
-		if d.expires {
+		if d.mayPass() {
 			stop.Values[d.Path] = journal.StoppedValue{}
 		}
 	}
@@ -103,7 +110,7 @@ func (s *Stepper) stopRefused(all parts, whole step) error {
 // blameWithout leaves a refusal to the change without the backends that came at the same time. Their own try shows whether that is right,
 // see stopAlone.
 func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference) error {
-	guessed := !slices.ContainsFunc(stopped, func(d difference) bool { return !d.expires }) // so the fault is likely among the others
+	guessed := !slices.ContainsFunc(stopped, func(d difference) bool { return !d.mayPass() }) // so the fault is likely among the others
 	for _, d := range backends {
 		stop.Values[d.Path] = journal.StoppedValue{Suspect: true, Apart: guessed}
 	}
@@ -155,7 +162,7 @@ func writesOf(values []difference) (writes []record.Version) {
 func separate(change []difference, stop journal.Stop) (stopped, aside []difference) {
 	belongs := func(d difference) bool {
 		v, named := stop.Values[d.Path]
-		return !d.expires || named && v == journal.StoppedValue{}
+		return !d.mayPass() || (named && v == journal.StoppedValue{})
 	}
 	writes := map[record.ID]bool{}
 	for _, d := range change {
@@ -200,6 +207,11 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 	if err := s.o.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {
 		return err
 	}
+	mayRepair := func(d difference) bool { // unlike a backend, a rollout may bring what the stopped change lacks
+		_, isStopped := stoppedAlone(stop, d)
+		return d.missed && !isStopped
+	}
+	all.moves = all.moves || slices.ContainsFunc(aside, mayRepair)
 	all.differences = stopped // even if the others stay in the text, they make no new change of it
 	_, err := s.reduce(ctx, all, stopped, aside)
 	return err

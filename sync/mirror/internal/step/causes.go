@@ -23,6 +23,7 @@ const (
 	TakenBack = Confirmed + 4
 	Accepted  = Confirmed + 5
 	Renewed   = Confirmed + 6
+	Missed    = Confirmed + 7
 )
 
 // Lifetime says how a version ends. The zero value of a field is none, or not known.
@@ -110,7 +111,7 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 		causes[s.relative(path)] = why
 	}
 	for _, path := range s.overdue(ending) { // the source may have dropped the version, or may not tell this host about it
-		if causes[path] < Confirmed {
+		if causes[path] < Confirmed || causes[path] == Missed {
 			causes[path] = Expired
 		}
 	}

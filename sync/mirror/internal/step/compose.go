@@ -148,7 +148,7 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	for path, l := range lifetimes {
 		s.expectExpiry(l.Expires)
 		over := !l.Expires.IsZero() && !l.Expires.After(time.Now())
-		if over && causes[path] == Cause(plan.Gone) { // the history has dropped it
+		if over && (causes[path] == Cause(plan.Gone) || causes[path] == Missed) { // the history has dropped it
 			causes[path] = Expired
 		}
 		if causes[path] == Expired && l.Expires.IsZero() && !now[path].IsZero() { // the agent is of a release that recognises no renewals
@@ -163,11 +163,11 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	for path, was := range differs {
 		next := now[path]
 		why := s.rollout.cause(causes[path], Planned{path, next, was})
-		if why == Rollout {
+		if s.isRollout(why) {
 			top.rollout = append(top.rollout, difference{Planned: Planned{path, next, was}})
 		}
 		earlier, undone := before[path]
-		waits := undone || partOf(why, was, next) == partChange
+		waits := undone || s.partOf(why, was, next) == partChange
 		switch {
 		case undone:
 			top.values[path] = earlier
@@ -184,7 +184,7 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 			l := lifetimes[path]
 			top.rest = append(top.rest, difference{
 				Planned: Planned{path, next, was}, by: cmp.Or(next, l.Deleted),
-				expires: next.IsZero() && !l.Expires.IsZero(), accepted: why == Accepted && !undone,
+				expires: next.IsZero() && !l.Expires.IsZero(), missed: why == Missed && !undone, accepted: why == Accepted && !undone,
 			})
 		}
 	}

@@ -32,6 +32,18 @@ func partOf(why Cause, had, next record.Version) part {
 	return partChange
 }
 
+// partOf is the function of that name, and knows that a mirror without waves takes a rollout that it has missed as its steps would have
+// brought it. With waves, the rollout is a change, which passes a stopped one as values with a TTL do.
+func (s *Stepper) partOf(why Cause, had, next record.Version) part {
+	if s.isRollout(why) {
+		return partExempt
+	}
+	return partOf(why, had, next)
+}
+
+// isRollout reports whether a step with this cause belongs to a rollout, and needs no turn.
+func (s *Stepper) isRollout(why Cause) bool { return why == Rollout || (why == Missed && !s.o.Waves) }
+
 // parts are the writes and removals of a plan, by part.
 type parts struct {
 	change, exempt, duties []plan.Item
@@ -81,11 +93,11 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
 	for _, i := range items {
 		why := s.rollout.cause(s.causes[i.Path], s.planned(i))
-		if why == Rollout {
+		if s.isRollout(why) {
 			all.rollout = append(all.rollout, difference{Planned: s.planned(i)})
 		}
 		all.expired = all.expired || why == Expired
-		in := partOf(why, i.Base.Version, nextVersion(i))
+		in := s.partOf(why, i.Base.Version, nextVersion(i))
 		if _, stopped := before[s.absolute(i.Path)]; stopped {
 			in = partChange
 		}

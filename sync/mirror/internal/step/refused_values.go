@@ -50,7 +50,7 @@ type refusedRollout struct {
 
 // cause returns why for a step, unless that belongs to the change now.
 func (r *refusedRollout) cause(why Cause, p Planned) (none Cause) {
-	if why == Rollout && r.joined && r.values.has(p) {
+	if (why == Rollout || why == Missed) && r.joined && r.values.has(p) {
 		return none
 	}
 	return why

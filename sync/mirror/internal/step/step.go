@@ -4,7 +4,8 @@
 //
 //	part     what is in it                                              waits for waves  commands can refuse it
 //	change   all other differences; see released.go and delay.go        yes              yes
-//	aside    values with a TTL behind a stopped change, see aside.go    yes              yes
+//	aside    values with a TTL and missed rollouts behind a stopped     yes              yes
+//	         change, see aside.go
 //	exempt   rollouts, confirmed removals, the value before a           no               yes
 //	         revoked one
 //	duties   expired and revoked files go, lost files come back, a      no               no
