@@ -2,11 +2,13 @@ package configs
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,6 +54,7 @@ func checkUnit(t *testing.T, unit, threshold string) {
 	if !strings.Contains(read(t, unit), "\nRestart=always\n") {
 		t.Error("the unit stays down after a signal such as SIGPIPE")
 	}
+	checkStop(t, read(t, unit))
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is not installed: the unit was not rated")
@@ -59,6 +62,31 @@ func checkUnit(t *testing.T, unit, threshold string) {
 	out, err := exec.Command(analyze, "security", "--offline=true", "--threshold="+threshold, "./"+unit).CombinedOutput()
 	if err != nil {
 		t.Errorf("the unit's exposure is over %s tenths: %v\n%s", threshold, err, out)
+	}
+}
+
+// checkStop requires that a unit lets its main process end before other processes get a signal, and that this signal is SIGTERM.
+func checkStop(t *testing.T, unit string) {
+	line := regexp.MustCompile(`(?m)^ExecStop=-/bin/sh -c '(.*)'$`).FindStringSubmatch(unit)
+	if line == nil || strings.Contains(unit, "\nKillMode=") {
+		t.Fatal("the unit needs ExecStop=, and the default KillMode=")
+	}
+	ended := filepath.Join(t.TempDir(), "ended")
+	service := exec.CommandContext(t.Context(), "sh", "-c", `trap 'sleep 0.05; : > "$0"; exit' TERM; echo; while :; do sleep 0.01; done`, ended)
+	ready, err := service.StdoutPipe()
+	if err := errors.Join(err, service.Start()); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = ready.Read(make([]byte, 1))                                    // the trap is set
+	go service.Wait()                                                     //nolint:errcheck // the file shows how it has ended
+	for _, pid := range []string{strconv.Itoa(service.Process.Pid), ""} { // there is none after a crash
+		stop := exec.Command("sh", "-c", strings.ReplaceAll(line[1], "$$", "$"))
+		stop.Env = append(os.Environ(), "MAINPID="+pid)
+		out, err := stop.CombinedOutput()
+		_, running := os.Stat(ended)
+		if err != nil || len(out) > 0 || running != nil {
+			t.Errorf("ExecStop= for the process %q: %q, %v; the service has not ended in order: %v", pid, out, err, running)
+		}
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"syncagent/internal/children"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/pause"
 	"syncagent/internal/stall"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +33,7 @@ const (
 	maxWrites = 100             // versions named in SYNCAGENT_WRITE: a variable may have 128 KiB
 	maxScript = 1 << 20         // bytes of a file that is searched for variables
 	killGrace = 2 * time.Second // between SIGTERM and SIGKILL
+	stopLag   = time.Second     // between the end of a command by SIGTERM and that of our context by the same stop
 )
 
 // Command is a program with its arguments, and how it is run.
@@ -102,6 +104,10 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	if state != nil {
 		r.Exit = state.ExitCode()
 	}
+	if state != nil && !stopped && endedBySIGTERM(state) {
+		// A supervisor sends that signal to all processes of a service. Then the command was interrupted, and has not failed.
+		pause.For(ctx, stopLag)
+	}
 	switch {
 	case state != nil && state.Success() && !stopped:
 		// err may be exec.ErrWaitDelay: a background child holds the input open.
@@ -113,6 +119,13 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 		r.Err = fmt.Errorf("run command: %w", err)
 	}
 	return r
+}
+
+// endedBySIGTERM reports whether that signal has killed a process, or a child whose status a shell passes on.
+func endedBySIGTERM(state *os.ProcessState) bool {
+	const shellOffset = 128
+	status := state.Sys().(syscall.WaitStatus)
+	return status.Signal() == syscall.SIGTERM || status.ExitStatus() == shellOffset+int(syscall.SIGTERM)
 }
 
 // words returns the program to start and its arguments.

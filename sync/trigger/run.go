@@ -140,10 +140,13 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts 
 		}
 		one.finish(parts[i], res, stopped, limitAttempts)
 	}
-	if res.Err != nil {
+	switch {
+	case res.Err != nil && stopped:
+		r.o.Log.Info("trigger was interrupted, and runs again at the next start", "trigger", t.spec.Name, "took", res.Took)
+	case res.Err != nil:
 		r.o.Log.Warn("trigger failed", "trigger", t.spec.Name, "exit", res.Exit, "error", res.Err, "took", res.Took,
 			"gives_up", !t.pending())
-	} else {
+	default:
 		r.o.Log.Info("trigger ran", "trigger", t.spec.Name, "changed", len(changed.paths), "took", res.Took)
 	}
 	return res.Err
