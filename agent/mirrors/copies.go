@@ -37,6 +37,7 @@ var (
 type holder struct {
 	name     string
 	word     mirror.State
+	lockWait bool     // it waits for its restart lock
 	scope    string   // see state.scope
 	template bool     // it may have values that it does not read any more
 	reads    []string // the prefixes and paths of its values
@@ -96,6 +97,8 @@ func (h *holder) obstacles(ended string) (all []erasure.Obstacle) {
 	case ended != "" && h.word == mirror.StateHeld:
 		add(erasure.Mirror, " is held, and still has an old version of %s: repair the change, or run there: syncagent mirror confirm %s",
 			ended, shell.Quote(h.name))
+	case ended != "" && h.lockWait: // the asker may have no right to read the prefix of the lock
+		add(erasure.Mirror, " waits for its restart lock, and still has an old version of %s: `syncagent status` there says why", ended)
 	case ended != "":
 		add(erasure.Mirror, " is %s, and still has an old version of %s", h.word, ended)
 	case !h.mayHave:
@@ -230,6 +233,7 @@ func (g *group) holders() (all []*holder) {
 	for _, one := range g.list {
 		status := one.Status()
 		h := &holder{name: one.title, word: status.State, scope: scopeOf(one.mode, status.Prefix), reads: []string{status.Prefix}, do: one.do}
+		h.lockWait = one.lockWait() != ""
 		if one.template != nil {
 			h.template, h.reads = true, one.templateReads()
 		}
@@ -261,6 +265,7 @@ func (s *services) holders() (all []*holder) {
 		h.template = one.Mode == api.ModeTemplate
 		if one.gone.IsZero() {
 			h.do = one.copiesSlot.do
+			h.lockWait = one.status.GetLockWait() != ""
 		}
 		all = append(all, h)
 	}
