@@ -242,8 +242,9 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 			one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
 		}
 		r.Changes = int64(len(change) + one.UndoEdits())
-		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || one.lock.Wait() != "") {
+		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || one.lockWait() != "") {
 			one.lock.Skip()
+			one.SkipCheck()
 			r.SkippedLock = true
 		}
 		if one.template != nil && len(change) == 0 { // values that have stayed too briefly for an alarm

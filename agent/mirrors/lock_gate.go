@@ -95,20 +95,39 @@ func (one *Mirror) waitsOnlyForLock() bool {
 	return one.onlyLock.Load() && len(one.Waiting()) > 0 && (one.lockOnly || one.lockWait() != "")
 }
 
-// lockWait says why the mirror waits for a lock, and how to skip it; empty: it does not wait.
+// lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; empty: it does not wait.
 func (one *Mirror) lockWait() string {
 	if one.lock == nil {
 		return ""
 	}
+	confirm := ", on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
+	_, failure := one.CheckWait()
 	why := one.lock.Wait()
-	if why == "" {
+	switch {
+	case failure != nil && !one.ownLock.isRefused(): // each attempt of the check asks for the lock for a moment
+		return "its check fails (" + failure.Error() + "), so its command waits without the restart lock; to run it anyway" + confirm
+	case why == "":
 		return ""
 	}
-	return why + "; to skip the lock once, on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
+	return why + "; to skip the lock once" + confirm
 }
 
-// isLockNote reports whether a note of a mirror says no more than lockWait.
-func isLockNote(note string) bool { return note == mirror.WaitsForTurn+waitsForLock }
+// addLockWait puts lockWait into a status, in place of what the last pass has posted. That is out of date once the mirror has the lock.
+func (one *Mirror) addLockWait(s *mirror.Status) {
+	if one.lock == nil {
+		return
+	}
+	why := one.lockWait()
+	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+waitsForLock })
+	if why != "" {
+		s.Notes = append(s.Notes, why)
+	}
+	if s.Waits == waitsForLock {
+		s.Waits = why
+	}
+	output, _ := one.CheckWait()
+	s.LastOutput = cmp.Or(output, s.LastOutput)
+}
 
 // lockState is what a gate knows of the lock of its mirror.
 type lockState struct {

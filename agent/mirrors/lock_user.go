@@ -3,6 +3,7 @@ package mirrors
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ type lockUser struct {
 
 	mu        sync.Mutex
 	granted   bool
+	grant     string        // names it, see Grant
 	skipped   time.Time     // when an operator let it do without the lock; zero: no skip stands
 	untold    bool          // the agent has not heard of the last skip, whose run may have failed by now
 	used      bool          // a command has started since the lock was last given back, or since the skip
@@ -61,6 +63,25 @@ func (u *lockUser) MayRun() bool {
 	u.requests++
 	u.wanted, u.used = !ok, u.used || ok
 	return ok
+}
+
+// Grant is mirror.Options.Grant. A skip counts as a grant of its own.
+func (u *lockUser) Grant() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case !u.skipped.IsZero():
+		return "skip " + u.skipped.Format(time.RFC3339Nano)
+	case u.granted:
+		return u.grant
+	}
+	return ""
+}
+
+// isRefused reports whether the mirror wants the lock, and the agent has said why it cannot have it.
+func (u *lockUser) isRefused() bool {
+	why := u.Wait()
+	return why != "" && why != restartlock.Waits(u.prefix)
 }
 
 // AtGate implements restartlock.User.
@@ -157,9 +178,10 @@ func (u *lockUser) take(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer, e
 		u.why = answer.GetWhy()
 		u.untold = u.untold && need != apiv1.LockRequest_NEED_SKIP
 		if answer.GetGranted() != u.granted {
-			u.granted = answer.GetGranted()
+			u.granted, u.grant = answer.GetGranted(), rand.Text() // an earlier agent names no grants
 			u.notify()
 		}
+		u.grant = cmp.Or(answer.GetGrant(), u.grant)
 	}
 	return u.granted
 }

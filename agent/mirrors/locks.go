@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"crypto/rand"
 	"maps"
 	"slices"
 	"sync"
@@ -64,6 +65,7 @@ type hostLock struct {
 	since   time.Time          // of that version
 	others  []record.PublicKey // that have registered
 	why     string             // the host does not have the lock, although it wants it
+	stuck   bool               // with why: another host blocks the lock, and does not just ask at the same time
 	blocked string             // why it would not get it, while it does not want it
 }
 
@@ -76,6 +78,8 @@ type lockUse struct {
 	Holds  bool `json:"holds,omitempty"`
 	Forced bool `json:"forced,omitempty"` // its commands may have run without the lock; never with Holds
 	Skips  bool `json:"skips,omitempty"`  // with Trial: all users of the host may do so until it is done
+	// Grant is LockAnswer.grant. It is empty until the first grant, and again after the host has lost the lock.
+	Grant string `json:"grant,omitempty"`
 
 	wants, fails bool
 	seen         time.Time
@@ -217,12 +221,16 @@ func (all *locks) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnsw
 	case skips, hasSkip && u.wants:
 		u.Forced = !u.Holds
 	}
+	granted := (hasLock && u.Holds) || (hasSkip && u.mayBeDown())
+	if granted && u.Grant == "" {
+		u.Grant = rand.Text()
+	}
 	if *u != before {
-		all.unsaved = all.unsaved || u.Holds != before.Holds || u.Forced != before.Forced || u.Skips != before.Skips
+		all.unsaved = all.unsaved || u.Holds != before.Holds || u.Forced != before.Forced || u.Skips != before.Skips || u.Grant != before.Grant
 		l.wake.Notify()
 	}
 	u.fails, u.seen = r.GetFails(), time.Now()
-	answer := &apiv1.LockAnswer{Granted: (hasLock && u.Holds) || (hasSkip && u.mayBeDown())}
+	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.Grant, Blocked: !granted && l.stuck}
 	why := l.why
 	if err := all.save(); err != nil && !before.mayBeDown() { // a crash would give the lock back
 		u.Holds, u.Forced, answer.Granted, why = false, false, false, "it cannot be recorded: "+err.Error()

@@ -110,6 +110,7 @@ func (r *lockRounds) round(ctx context.Context) (next time.Duration, err error) 
 	}
 	r.publish(func(l *hostLock) {
 		l.known, l.denied, l.why = true, false, blocker.Explain(prefix)
+		l.stuck = blocker.Lasts()
 		if own.Wants {
 			l.blocked = ""
 		}
@@ -158,7 +159,7 @@ func (r *lockRounds) lose() {
 	r.all.o.Log.Warn("this host has lost a restart lock, because its value was removed", "lock", r.l.prefix)
 	r.publish(func(l *hostLock) {
 		for _, u := range l.users {
-			u.Holds, u.Forced = false, u.mayBeDown()
+			u.Holds, u.Forced, u.Grant = false, u.mayBeDown(), ""
 		}
 		l.held, r.all.unsaved = false, true
 		_ = r.all.save() // the next look repeats it
@@ -223,7 +224,7 @@ func (r *lockRounds) watch(ctx context.Context, v lockView) {
 		}
 		_, blocker = restartlock.Decide(restartlock.Own{Wants: true}, r.withAnswers(v.others))
 	}
-	if blocker.Cause < restartlock.Silent { // it passes by itself
+	if !blocker.Lasts() {
 		blocker = restartlock.Blocker{}
 	}
 	r.publish(func(l *hostLock) { l.blocked = blocker.Explain(l.prefix) })

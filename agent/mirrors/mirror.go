@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -169,11 +168,12 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	if err != nil {
 		return nil, o, err
 	}
+	var one *Mirror
 	if lock != nil {
-		o.MayRun, commands.MayRun = lock.MayRun, lock.MayRun
+		o.MayRun, commands.MayRun = lock.MayRun, func() bool { return one.MayRun() }
 	}
 	o.Triggers = trigger.New(commands)
-	one := &Mirror{
+	one = &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
 		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "",
@@ -182,7 +182,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Await, o.Running = one.await, one.running
 	one.lock, one.ownLock, one.lockOnly = lock, ownLock, ownLock != nil && len(mc.Waves) == 0
 	if ownLock != nil {
-		ownLock.matters = one.runsCommandFor
+		ownLock.matters, o.Grant = one.runsCommandFor, ownLock.Grant
 	}
 	if one.lockOnly { // as without waves, a new directory gets the state of the store
 		o.Running = nil
@@ -238,9 +238,7 @@ func (one *Mirror) Status() mirror.Status {
 			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+shell.Quote(prefix))
 		}
 	}
-	if why := one.lockWait(); why != "" {
-		s.Notes = append(slices.DeleteFunc(slices.Clone(s.Notes), isLockNote), why)
-	}
+	one.addLockWait(&s)
 	if one.amend != nil {
 		one.amend(&s)
 	}

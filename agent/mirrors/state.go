@@ -99,9 +99,6 @@ func (one *Mirror) state() state {
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""
 	s.status.LockWait = one.lockWait()
-	if s.status.GetWaits() == waitsForLock {
-		s.status.Waits = cmp.Or(s.status.GetLockWait(), waitsForLock)
-	}
 	if one.ownLock != nil {
 		s.status.RestartLock = one.ownLock.prefix
 	}

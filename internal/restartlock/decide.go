@@ -66,6 +66,9 @@ type Blocker struct {
 	Cause Cause
 }
 
+// Lasts reports whether the wait is more than a part of asking for the lock.
+func (b Blocker) Lasts() bool { return b.Cause >= Silent }
+
 // Decide returns the value that a host is to have next. If that is Holds, the host has the lock once it has written it. The answers
 // must have been asked for after Own and the values were read.
 func Decide(own Own, others []Host) (next Value, blocker Blocker) {

@@ -20,3 +20,6 @@ type Use struct {
 	Fails  bool // the last run of a command or of the probe has failed
 	Probes bool // the probe has not passed since the last command
 }
+
+// IsBusy reports whether more than the probe is left to do.
+func (u Use) IsBusy() bool { return u.Works || u.Fails }

@@ -31,6 +31,7 @@ type applier struct {
 	rollback    *rollback
 	settings    *settingsTrial
 	lookout     *lookout
+	lockCheck   *lockCheck
 	changing    func() // see arrivals.changing
 }
 
@@ -153,6 +154,10 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	}
 	if err := a.completeGeneration(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
+	}
+	goesOn, err := a.lockForCheck(ctx, visiblePaths(p, files))
+	if !goesOn {
+		return err
 	}
 	err = a.vet(ctx, p, files)
 	if errors.Is(err, errCheckInPlace) { // files are staged in another way for a trial

@@ -25,6 +25,7 @@ type checker struct {
 	stepper     *step.Stepper
 	journalPath string
 	board       *board
+	lockCheck   *lockCheck
 
 	fellBack bool // the step that is under way has no private view
 }
@@ -95,6 +96,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result) error {
 	}
 	if r.Err == nil {
 		c.ledger.passed(progress.TestCheck)
+		c.lockCheck.checkPassed()
 		return c.endUnchecked()
 	}
 	c.o.Log.Warn("check refused a change", "dir", c.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)

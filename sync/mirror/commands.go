@@ -31,10 +31,14 @@ type commandLog struct {
 	ranFor time.Duration
 }
 
-// refused keeps the end of what a command printed, as valid text, with the reason of its refusal.
+// refused keeps the end of what a command printed, with the reason of its refusal.
 func (l *commandLog) refused(why string, output []byte) {
-	text := strings.ToValidUTF8(string(output[max(0, len(output)-maxOutput):]), "?")
-	l.why, l.printed, l.refusedAt = why, strings.TrimSpace(text), time.Now()
+	l.why, l.printed, l.refusedAt = why, endOfOutput(output), time.Now()
+}
+
+// endOfOutput returns the end of what a command has printed, as valid text.
+func endOfOutput(output []byte) string {
+	return strings.TrimSpace(strings.ToValidUTF8(string(output[max(0, len(output)-maxOutput):]), "?"))
 }
 
 // output returns that of the last refusal, and the reason too if no path fails for it any more; empty if nothing was refused lately.

@@ -99,6 +99,7 @@
 //	publisher    writes local changes to the source                      push.go
 //	locker       asks for the restart lock; it outlasts the session      lock.go
 //	commands     starts check, trial and probe                           commands.go
+//	lockCheck    has the check pass under the lock before a command      lock_check.go, lock_clearance.go
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
 //	delayer      has a change wait for large values on their way         incoming*.go
@@ -119,7 +120,8 @@
 //
 // The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
 // and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
-// outlasts a session. Other goroutines use the board, the gate, the lookout, staging and the journal, which have their own locks.
+// outlasts a session. Other goroutines use the board, the gate, the lookout, the clearance, staging and the journal, which have their
+// own locks.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
 // change stays. A swap replaces the live generation. A turn is a host's place in the waves.

@@ -194,9 +194,12 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 				goto wait
 			}
 		case <-s.lock.nextLook():
-			if !s.lock.mayRun() {
+			if !s.lock.mayResume() {
 				goto wait
 			}
+		case <-s.lockCheck.triggerWaits():
+			s.lockCheck.clearTriggers(ctx)
+			goto wait
 		case <-pause.Beat(rootCheckEvery):
 			if err := s.checkExpiries(began); err != nil {
 				return synced, err

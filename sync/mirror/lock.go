@@ -10,16 +10,20 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/trigger"
 )
 
 // With Options.MayRun, no command starts without the restart lock. A change gets the lock while it waits for its turn. Everything else
 // waits here, outside any timeout:
 //
-//	a trigger                in its own goroutine, see package trigger
-//	a run that is owed       until a later pass, and so does the retry of a refused change
-//	the trial of other steps in its pass, with the files in place. It gives way to whatever else must be done
+//	a trigger                 in its own goroutine, see package trigger
+//	a run that is owed        until a later pass, and so does the retry of a refused change
+//	the check of other steps  in its pass, with the old files, unless the step is urgent. It gives way to whatever else must be done
+//	the trial of other steps  the same, with the files in place
 //
-// The lock is needed until the probe has passed, so the lookout probes after every command that no trial has probed.
+// The lock is needed until the probe has passed, so the lookout probes after every command that no trial has probed. A command also
+// needs its check, see lock_check.go.
 
 const (
 	lockLook = 100 * time.Millisecond
@@ -27,10 +31,12 @@ const (
 	lockAfterCrash = 5 * time.Second
 )
 
-// locker asks for the lock. It outlasts the sessions. A nil one permits everything. Other goroutines read only its atomic fields.
+// locker asks for the lock. It outlasts the sessions. A nil one permits everything. Only the goroutine of Run uses its two plain flags.
 type locker struct {
-	permits  func() bool
-	deferred bool // this pass has left something undone for lack of the lock
+	permits   func() bool
+	check     *clearance
+	deferred  bool // this pass has left something undone for lack of the lock
+	postponed bool // it has left a run that is owed, because the check fails
 
 	rests   atomic.Bool // no pass runs, and none waits for the lock
 	lookout atomic.Pointer[lookout]
@@ -40,7 +46,7 @@ func newLocker(o *Options) *locker {
 	if o.MayRun == nil {
 		return nil
 	}
-	return &locker{permits: o.MayRun}
+	return &locker{permits: o.MayRun, check: newClearance(o)}
 }
 
 // mayRun reports whether a command may start. If not, a retry follows as soon as it may.
@@ -52,16 +58,30 @@ func (l *locker) mayRun() bool {
 	return false
 }
 
-func (l *locker) defers() bool { return l != nil && l.deferred }
+// open reads what the last run of the mirror has recorded.
+func (l *locker) open(state statedir.State) {
+	if l != nil {
+		l.check.open(state)
+	}
+}
 
-// beginWork is called before a session or a pass. It reports whether the last one has left something undone.
-func (l *locker) beginWork() (deferred bool) {
+func (l *locker) defers() bool { return l != nil && (l.deferred || l.postponed) }
+
+// mayResume reports whether a pass could do what the last one has left undone.
+func (l *locker) mayResume() bool {
+	return (l.postponed && !l.check.pauses()) || (l.deferred && l.permits())
+}
+
+// beginWork is called before a session or a pass. It reports whether that is to try again what the last one has left undone.
+func (l *locker) beginWork() (again bool) {
 	if l == nil {
 		return false
 	}
 	l.rests.Store(false)
-	deferred, l.deferred = l.deferred, false
-	return deferred
+	pauses := l.check.pauses()
+	again = l.deferred || (l.postponed && !pauses)
+	l.deferred, l.postponed = false, l.postponed && pauses
+	return again
 }
 
 // endWork is called before the mirror waits.
@@ -71,7 +91,7 @@ func (l *locker) endWork() {
 	}
 }
 
-// nextLook receives when it is time to ask for the lock again; nil if nothing waits for it.
+// nextLook receives when it is time to call mayResume; nil if nothing waits.
 func (l *locker) nextLook() <-chan time.Time {
 	if !l.defers() {
 		return nil
@@ -102,27 +122,63 @@ func (m *Mirror) LockUse() (use restartlock.Use) {
 	if j == nil {
 		return restartlock.Use{Works: true}
 	}
-	use.Works = !m.lock.rests.Load() // first: a pass that has ended has left the rest of its work in the places below
-	for _, t := range m.o.Triggers.Status() {
+	passes := !m.lock.rests.Load() // first: a pass that has ended has left the rest of its work to commandUse
+	if m.lock.check.pauses() {
+		return restartlock.Use{Works: passes}
+	}
+	use = m.lock.commandUse(m.o.Triggers, j)
+	use.Works = use.Works || passes
+	use.Fails = use.Fails || m.board.get().ProbeFails != ""
+	return use
+}
+
+// commandUse returns what the commands and the probe have yet to do for the files in place.
+func (l *locker) commandUse(triggers *trigger.Runner, j *journal.Journal) (use restartlock.Use) {
+	for _, t := range triggers.Status() {
 		use.Works = use.Works || (t.Pending && t.LastError == "")
 		use.Fails = use.Fails || t.LastError != ""
 	}
-	use.Works = use.Works || m.o.Triggers.MayRecover()
+	use.Works = use.Works || triggers.MayRecover()
 	for _, v := range j.Standing().Unsettled {
 		use.Works = use.Works || v.Result == progress.ResultOpen
 		use.Fails = use.Fails || v.Result == progress.ResultRefused
 	}
-	use.Probes = m.lock.lookout.Load().isDue()
-	use.Fails = use.Fails || m.board.get().ProbeFails != ""
+	use.Probes = l.lookout.Load().isDue()
 	return use
+}
+
+// runsCommandFor reports whether a command follows the change of a file.
+func (o *Options) runsCommandFor(path string) bool {
+	return len(o.Trial) > 0 || len(o.Triggers.Covering(o.absolute(path))) > 0
+}
+
+// lockForCheck is called before the check of a step that changes these files, and reports whether the step goes on. Outside the lock,
+// a check could fail only because another host restarts, and its pass would be old by the time of the command.
+func (a *applier) lockForCheck(ctx context.Context, paths []string) (goesOn bool, err error) {
+	if !a.lockCheck.applies() {
+		return true, nil
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return !a.o.runsCommandFor(path) })
+	skipsCheck := func(path string) bool { return a.stepper.SkipsCheck(path) || a.edits.board.mayUndo(path) }
+	if a.stepper.Forced() && slices.ContainsFunc(paths, skipsCheck) {
+		a.lockCheck.excuse()
+	}
+	if len(paths) > 0 && !a.stepper.IsUrgent() && !a.lock.permits() {
+		granted, err := a.rollback.awaitLock(ctx)
+		if !granted {
+			a.todo.outdate(1) // the next pass plans the step again
+			return false, err
+		}
+	}
+	a.lockCheck.beforeCheck()
+	return true, nil
 }
 
 // takeLock waits until the commands of a change on trial may run, and reports whether they are to. Otherwise the trial has ended without
 // a verdict, or is left to the next session.
 func (rb *rollback) takeLock(ctx context.Context, trial []journal.Undo) (runs bool, err error) {
 	paths := undoPaths(trial)
-	triggered := func(path string) bool { return len(rb.o.Triggers.Covering(rb.o.absolute(path))) > 0 }
-	if rb.lock == nil || (len(rb.o.Trial) == 0 && !slices.ContainsFunc(paths, triggered)) {
+	if rb.lock == nil || !slices.ContainsFunc(paths, rb.o.runsCommandFor) {
 		return true, nil
 	}
 	waitsForCommand := len(rb.o.Trial) > 0 || rb.probes(trial)
@@ -137,6 +193,15 @@ func (rb *rollback) takeLock(ctx context.Context, trial []journal.Undo) (runs bo
 		if !granted {
 			return false, rb.giveWay(trial)
 		}
+	}
+	if waitsForCommand && !rb.lockCheck.clears(ctx, paths) {
+		switch {
+		case ctx.Err() != nil:
+			return false, ctx.Err()
+		case rb.arrivals.box == nil: // after a crash; the next pass checks the change like a new one
+			return false, rb.giveWay(trial)
+		}
+		return false, rb.keepUntried(paths)
 	}
 	rb.lock.oweProbe(paths)
 	return true, nil
@@ -181,8 +246,8 @@ func (rb *rollback) giveWay(trial []journal.Undo) error {
 	return rb.restorer.takeBack(trial)
 }
 
-// keepUntried ends the trial of a text that has lost expired values while the agent is away. They must not come back, and nobody can
-// grant the lock, so the run is owed.
+// keepUntried ends the trial of an urgent step whose command cannot start: the check fails now, or the agent is away and cannot grant
+// the lock. Expired values must not come back, so the files stay and the run is owed.
 func (rb *rollback) keepUntried(paths []string) error {
 	n := rb.loader.owe(paths)
 	n.Decided = true

@@ -198,6 +198,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	defer m.settings.close()
 	m.writers = m.findStaleWriters()
 	defer m.writers.close()
+	m.lock.open(m.state())
 	m.begin(j)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = m.o.Triggers.Run(ctx, done) }) // it returns nil only

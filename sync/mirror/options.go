@@ -90,6 +90,10 @@ type Options struct {
 	// MayRun reports whether the host has the restart lock, and asks for it otherwise. Trial waits until it has, and Triggers need the
 	// same function. It is for Run, must not block, and may be nil. See also Mirror.LockUse.
 	MayRun func() bool
+	// Grant names the permission by which MayRun says yes; empty: there is none. The name stays, also across restarts, until the lock is
+	// given back or lost. With it, a command starts only after Check has passed under the same name, and Triggers need Mirror.MayRun
+	// instead. It must not block or ask for the lock, and may be nil.
+	Grant func() string
 
 	// Await blocks until the source has what was written elsewhere while it was away. Run calls it before each list. It may be nil.
 	Await    func(ctx context.Context) error
@@ -134,7 +138,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		},
 		wake: make(chan struct{}, 1),
 	}
-	m.rewrites, m.lock = rewrites{}, newLocker(&o)
+	m.rewrites, m.lock = rewrites{}, newLocker(&m.o)
 	m.commands = commandLog{triggers: m.o.Triggers}
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)

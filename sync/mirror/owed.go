@@ -20,8 +20,9 @@ const owedName = journal.Trial
 // loader runs Options.Trial, and keeps track of the runs that are owed.
 type loader struct {
 	site
-	commands *commands
-	backlog  *backlog
+	commands  *commands
+	backlog   *backlog
+	lockCheck *lockCheck
 
 	failure   string // why the run that is owed failed; empty: none is owed, or none has run
 	output    []byte // of that run
@@ -86,8 +87,11 @@ func (ld *loader) pay(n journal.Record) error {
 // runOwed runs the command if a run is owed. It sets ld.failure.
 func (ld *loader) runOwed(ctx context.Context) error {
 	paths := ld.owed()
-	if len(paths) == 0 || !ld.lock.mayRun() {
+	if len(paths) == 0 {
 		return nil
+	}
+	if !ld.lockCheck.mayRun(ctx, paths) {
+		return ctx.Err()
 	}
 	ld.lock.oweProbe(paths)
 	r := ld.try(ctx, paths)
@@ -120,7 +124,7 @@ func (ld *loader) beforeRetry(ctx context.Context) error {
 		return nil
 	}
 	err := ld.runOwed(ctx)
-	ld.recovered = ld.failure == ""
+	ld.recovered = len(ld.owed()) == 0
 	return err
 }
 

@@ -79,7 +79,8 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
 	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
-	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog}
+	s.lockCheck = &lockCheck{site: at, commands: s.commands}
+	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog, lockCheck: s.lockCheck}
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
 		s.truncations = &truncations{site: at, settler: s.settler, fetcher: s.fetcher, saves: use != forPreview}
@@ -100,6 +101,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.lastFiles = &lastFiles{site: at, isVoid: s.stepper.IsVoid, lacks: s.delayer.lacks}
 
 	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
+	checks.lockCheck = s.lockCheck
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
@@ -113,9 +115,10 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.restorer = &restorer{site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
 		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer, pruner: prunes,
-		arrivals: s.arrivals, lookout: s.lookout,
+		arrivals: s.arrivals, lookout: s.lookout, lockCheck: s.lockCheck,
 		prober: &prober{
 			site: at, ledger: s.ledger, commands: s.commands, backlog: s.backlog, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields,
+			lockCheck: s.lockCheck,
 		},
 		beforeProbe: func() {
 			swaps.unshareBeforeProbe()
@@ -125,7 +128,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.applier = &applier{
 		site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps, stepper: s.stepper, checker: checks,
 		loader: s.loader, restorer: s.restorer, rollback: s.rollback, settings: settings, changing: s.arrivals.changing,
-		edits: s.edits, lookout: s.lookout, pruner: prunes,
+		edits: s.edits, lookout: s.lookout, pruner: prunes, lockCheck: s.lockCheck,
 	}
 	s.refill = &refillGuard{site: at, stepper: s.stepper, commands: s.commands, board: m.board, try: s.applier.dryRun}
 	target.apply = s.applier.applyStep

@@ -22,12 +22,13 @@ const maxYields = 2
 // prober runs Options.Probe for a change.
 type prober struct {
 	site
-	ledger   *ledger
-	commands *commands
-	backlog  *backlog
-	overtake func(gaveWay bool) (waits, mayRepair bool) // see arrivals.overtake
-	board    *board
-	yields   *int // probes in a row that gave way to a later change, in any session
+	ledger    *ledger
+	commands  *commands
+	backlog   *backlog
+	lockCheck *lockCheck
+	overtake  func(gaveWay bool) (waits, mayRepair bool) // see arrivals.overtake
+	board     *board
+	yields    *int // probes in a row that gave way to a later change, in any session
 }
 
 // gaveWay counts a probe that was overtaken.
@@ -48,7 +49,10 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 	}
 	r := judge(&check.Probe{
 		Job: pr.commands.probeJob(paths), Hold: pr.o.Hold,
-		Loaded:    func() (bool, error) { return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed) },
+		Loaded: func() (bool, error) {
+			pr.lockCheck.serveTriggers(ctx)
+			return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed)
+		},
 		Overtaken: func() (waits, mayRepair bool) { return pr.overtake(*pr.yields >= maxYields) },
 	}, ctx)
 	if !errors.Is(r.Err, check.ErrOvertaken) {

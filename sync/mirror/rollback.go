@@ -33,6 +33,7 @@ type rollback struct {
 	restorer    *restorer
 	arrivals    *arrivals
 	lookout     *lookout
+	lockCheck   *lockCheck
 	pruner      *pruner
 	beforeProbe func() // is called before the probe judges a change
 

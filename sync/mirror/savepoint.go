@@ -133,7 +133,11 @@ func (d StateDir) eachJournal(fn func(path string, j *journal.Journal) error) er
 
 // Owe has the next mirror run its commands until they succeed, as after a change of all its files.
 func (d StateDir) Owe() error {
-	return d.eachJournal(func(_ string, j *journal.Journal) error {
+	return d.eachJournal(func(path string, j *journal.Journal) error {
+		// The trial may have taken the application down, so under a restart lock this run does not wait for the check.
+		if err := statedir.Of(fsys.OS{}, path).WriteFile(clearedFile, []byte(anyGrant)); err != nil {
+			return err
+		}
 		return j.Append(journal.Record{Due: journal.NewMarks(owedName, filesOf(j), j.Summary().Seq)})
 	})
 }

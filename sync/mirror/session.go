@@ -48,6 +48,7 @@ type session struct {
 	renewals    *renewals
 	arrivals    *arrivals
 	backlog     *backlog
+	lockCheck   *lockCheck
 	owner       *ownership
 	ledger      *ledger
 	fetcher     *fetcher
@@ -284,6 +285,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		if err := s.delayer.beforePlan(ctx); err != nil {
 			return err
 		}
+		s.lockCheck.beforePlan()
 		maps.Copy(confirmed, s.board.confirmedRemovals()) // a change that was forced during the last step must not go without them
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {

@@ -306,7 +306,7 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 		}
 	}
 	if len(o.Trial) > 0 && !t.passed.Has(progress.TestCommand) {
-		if !s.lock.mayRun() {
+		if !s.lockCheck.mayRun(ctx, nil) {
 			return stillOpen
 		}
 		if r := s.loader.try(ctx, nil); r.Err != nil {

@@ -94,6 +94,8 @@ func (s *session) awaitValue(ctx context.Context, box *inbox, ended chan error) 
 		s.work.Allow(wait)
 		select {
 		case <-pause.Beat(wait):
+		case <-s.lockCheck.triggerWaits():
+			s.lockCheck.clearTriggers(ctx)
 		case <-box.Wakes():
 			return errStartAgain
 		case <-ctx.Done():

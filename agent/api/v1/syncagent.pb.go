@@ -11720,7 +11720,11 @@ type LockAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Granted bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
 	// Why not; empty if the agent has yet to find out.
-	Why           string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	Why string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	// With granted: a name that stays the same, also across restarts, until the user is done or its host loses the lock.
+	Grant string `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
+	// Without granted: another host has the lock, or blocks it. Otherwise the agent may still be asking for it.
+	Blocked       bool `protobuf:"varint,4,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11767,6 +11771,20 @@ func (x *LockAnswer) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *LockAnswer) GetGrant() string {
+	if x != nil {
+		return x.Grant
+	}
+	return ""
+}
+
+func (x *LockAnswer) GetBlocked() bool {
+	if x != nil {
+		return x.Blocked
+	}
+	return false
 }
 
 // What a mirror in mode both tells its agent. With neither list, it asks for the conflicts that the store has noticed.
@@ -14626,11 +14644,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x10NEED_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tNEED_WANT\x10\x01\x12\r\n" +
 	"\tNEED_SKIP\x10\x02\x12\r\n" +
-	"\tNEED_DONE\x10\x03\"8\n" +
+	"\tNEED_DONE\x10\x03\"h\n" +
 	"\n" +
 	"LockAnswer\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x10\n" +
-	"\x03why\x18\x02 \x01(\tR\x03why\"\xba\x01\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x14\n" +
+	"\x05grant\x18\x03 \x01(\tR\x05grant\x12\x18\n" +
+	"\ablocked\x18\x04 \x01(\bR\ablocked\"\xba\x01\n" +
 	"\x10ConflictQuestion\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
 	"\ainclude\x18\x02 \x03(\tR\ainclude\x12\x18\n" +

@@ -32,14 +32,18 @@ type lockForm struct {
 	shared                      bool // all have the same file
 	waves                       bool
 	bare                        bool // it has no probe, so nothing is rolled back without rollback
+	asks                        bool // its check is appAsks
 }
 
 // The application refuses a file with the word invalid in its check, fails to start with fails, and is unwell with sick. On a host with
 // the file ill it never starts.
 const (
 	appCheck   = `! grep -qs invalid "$SYNCAGENT_STAGED/conf"`
-	appRestart = `cd %[1]s; echo restart %[2]s >>../log; cat files/conf >loaded; [ ! -e ill ] && ! grep -q fails loaded`
+	appRestart = `cd %[1]s; echo restart %[2]s >>../log; cat files/conf >loaded; [ ! -e ill ] && ! grep -q fails loaded && rm -f down`
 	appProbe   = `cd %[1]s; [ ! -e ill ] && ! grep -q -e sick -e fails loaded && echo well %[2]s >>../log`
+	// appAsks fails while a member has the file down, which its next restart removes. A member that is down or ill itself passes, as with
+	// the check of the manual, unless it has the file picky.
+	appAsks = `cd %s; [ ! -e picky ] && [ -e down -o -e ill ] && exit; for m in a b c; do [ ! -e ../$m/down ] || { echo $m is down; exit 1; }; done`
 )
 
 // withCluster runs a test on a cluster whose members have loaded the file "first".
@@ -96,7 +100,11 @@ func (c *cluster) target(h *host) string {
 
 // install gives a host its mirror.
 func (c *cluster) install(h *host) {
-	settings := [][2]string{{"restart-lock", "/locks/db"}, {"check", appCheck}, {"on-change", fmt.Sprintf(appRestart, h.dir, h.name)}}
+	check := appCheck
+	if c.form.asks {
+		check = fmt.Sprintf(appAsks, h.dir)
+	}
+	settings := [][2]string{{"restart-lock", "/locks/db"}, {"check", check}, {"on-change", fmt.Sprintf(appRestart, h.dir, h.name)}}
 	if !c.form.bare {
 		settings = append(settings, [2]string{"probe", fmt.Sprintf(appProbe, h.dir, h.name)}, [2]string{"hold", "4s"})
 	}
@@ -184,6 +192,9 @@ func (c *cluster) file(h *host) string   { return c.read(filepath.Join(h.dir, "f
 func (c *cluster) loaded(h *host) string { return c.read(filepath.Join(h.dir, "loaded")) }
 func (c *cluster) forget()               { c.newFile("log", "") }
 
+// crash ends the application of a host, whose agent keeps running.
+func (c *cluster) crash(h *host) { c.newFile(h.name+"/down", "") }
+
 func (c *cluster) setIll(h *host, ill bool) {
 	if ill {
 		c.newFile(h.name+"/ill", "")
@@ -258,10 +269,16 @@ func (c *cluster) wantRestarts(names ...string) {
 func (c *cluster) wantText(r result, texts ...string) {
 	c.t.Helper()
 	for _, text := range texts {
-		if !strings.Contains(strings.Join(strings.Fields(r.stdout+" "+r.stderr), " "), text) {
+		if !c.says(r, text) {
 			c.t.Errorf("%v%s\nlacks %q", r, r.stdout, text)
 		}
 	}
+}
+
+// says reports whether the output of a command has all of some texts, however its lines are broken.
+func (c *cluster) says(r result, texts ...string) bool {
+	output := strings.Join(strings.Fields(r.stdout+" "+r.stderr), " ")
+	return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(output, text) })
 }
 
 // editPolicy replaces a text in the policy, and accepts the loss of values.

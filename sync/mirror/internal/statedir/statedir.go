@@ -9,6 +9,7 @@
 //	NAME.truncated           emptied files that only the watch has seen open
 //	NAME.writers             replaced files that a program still has open
 //	NAME.unprobed            the probe has yet to succeed after a forced step
+//	NAME.cleared             the grant of the restart lock under which the check has passed
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
 //	NAME.lost.replaced-TIME  the same for edits that have lost a conflict

@@ -39,6 +39,9 @@ type Lifetime struct {
 // void reports whether the version must not stay on any disk.
 func (c Cause) void() bool { return c == Expired || c == Revoked }
 
+// takesBack reports whether the version is to leave its file at once.
+func (c Cause) takesBack() bool { return c.void() || c == TakenBack }
+
 // WhyForced returns why no command could keep a file that the step under way removes; empty if one could.
 func (s *Stepper) WhyForced(i plan.Item) string {
 	switch why := s.causes[i.Path]; {

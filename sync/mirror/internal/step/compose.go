@@ -107,6 +107,7 @@ type onTop struct {
 	expired bool         // there was such a step, for a value that has expired or was renewed
 	rollout []difference // those of a rollout
 	moved   bool         // there was another one
+	urgent  bool         // there was one that takes a value back, see Stepper.IsUrgent
 	back    bool         // one of them undoes a rollout, and does not lead to the present value
 	rest    []difference // the steps that wait
 	heirs   Values       // those of them to a version with a TTL, from one that has expired or is not known
@@ -179,6 +180,7 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 		if top.values[path] != was {
 			byTTL := why == Expired || why == Renewed
 			top.expired, top.moved = top.expired || byTTL, top.moved || !byTTL
+			top.urgent = top.urgent || why.takesBack()
 		}
 		if waits {
 			l := lifetimes[path]
@@ -249,6 +251,7 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	i := all.change[0]
 	all.top, all.moves = top.values, all.moves || top.moved
 	all.expired, all.rollout = top.expired, top.rollout
+	s.plan.urgent = top.urgent
 	if len(top.rest) > 0 { // else the text has changed for another reason, such as a file that the template reads
 		all.differences = top.rest
 	}

@@ -121,6 +121,7 @@ type Stepper struct {
 	causes     map[string]Cause    // of the last plan, by path
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
+	plan       planFacts           // of the last plan
 	step       step                // that is under way
 	rest       Rest                // beside that step
 	asked      askedChange
@@ -235,6 +236,7 @@ func (s *Stepper) mayStayBehind() bool {
 // Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.
 func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err error) {
 	tried := &s.tried
+	s.plan = planFacts{}
 	if !s.o.Guarded {
 		return s.advanceUnguarded(ctx, p)
 	}
@@ -275,6 +277,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		refusal = HeldBack + why
 	}
 	turn := s.turn(all, whole.change, refusal != "")
+	s.plan.confirmed = turn.Confirmed
 	s.noteBehind()
 	if more, err := s.noteStop(all, whole, turn); more || err != nil {
 		return more, err
@@ -331,7 +334,7 @@ func (s *Stepper) Expire(ctx context.Context, p plan.Plan) (refusal string, err 
 	if why := s.refusalOf(st); why != "" && !st.forced {
 		return why, nil
 	}
-	s.causes = map[string]Cause{}
+	s.causes, s.plan = map[string]Cause{}, planFacts{urgent: true}
 	for _, i := range p.Removals() {
 		s.causes[i.Path] = Expired
 	}

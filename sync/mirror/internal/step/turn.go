@@ -83,15 +83,6 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	return t
 }
 
-// refusalWithoutLock keeps a change refused until the host has its restart lock. A retry does not wait at the gate.
-func (s *Stepper) refusalWithoutLock(all *parts, whole step) string {
-	refused := s.o.Journal.Summary().Refused
-	if s.o.MayRun == nil || len(all.change) == 0 || refused.Change != whole.change || s.o.MayRun() {
-		return ""
-	}
-	return refused.Why
-}
-
 func (s *Stepper) planned(i plan.Item) Planned {
 	return Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
 }

@@ -1,0 +1,133 @@
+package lives
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// wantWaitForCheck requires that a host restarts nothing, says why, and leaves the lock to others.
+func (c *cluster) wantWaitForCheck(h *host) {
+	c.t.Helper()
+	c.wantRestarts()
+	c.await("the status names the check", func() bool { return c.says(h.try("status"), "its check fails", "is down", "syncagent mirror confirm") })
+	c.await("hosts names the check", func() bool { return c.says(c.depot.try("hosts"), "its check fails") })
+	c.await("the lock is free", func() bool { return h.try("get", "/locks/db/"+h.name+"/lock").stdout == "idle" })
+}
+
+func (c *cluster) chmod(h *host) {
+	file := filepath.Join(h.dir, "files", "conf")
+	must(c.t, os.Chmod(file, 0o666))
+	c.await("the mode is back", func() bool {
+		info, err := os.Stat(file)
+		return err == nil && info.Mode() != 0o666
+	})
+}
+
+func TestG17_UndoneEditWaitsForTheCheck(t *testing.T) {
+	for name, form := range map[string]lockForm{
+		"rollback":           {asks: true, rollback: true},
+		"triggers, services": {asks: true, service: true},
+		"no probe":           {asks: true, bare: true},
+		"templates":          {asks: true, shared: true, template: true, rollback: true, service: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, form, func(c *cluster) {
+				c.crash(c.c)
+				c.chmod(c.a)
+				c.wantWaitForCheck(c.a)
+				c.switchOff(c.a)
+				c.switchOn(c.a)
+				c.wantWaitForCheck(c.a)
+				time.Sleep(15 * time.Minute)
+				c.wantText(c.a.try("status"), "mirror-overdue")
+
+				c.chmod(c.c) // a member that is down gets its command, and that lets the other one go on
+				c.wantRestarts("c", "a")
+				c.awaitLoaded("first", c.members...)
+				if c.says(c.a.try("status"), "its check fails") {
+					c.fail("the status still names the wait")
+				}
+			})
+		})
+	}
+}
+
+func TestG17_RefillWaitsForTheCheckAndKeepsNoRepairOut(t *testing.T) {
+	bothForms(t, lockForm{asks: true, rollback: true}, func(c *cluster) {
+		c.crash(c.c)
+		c.switchOff(c.a)
+		must(c.t, os.RemoveAll(c.target(c.a)))
+		c.switchOn(c.a)
+		c.await("the file is back", func() bool { return c.file(c.a) == "first" })
+		c.wantWaitForCheck(c.a)
+		c.write("second")
+		c.awaitLoaded("second", c.members...)
+		if c.restarts()[0] != "c" {
+			c.fail("a member has restarted before the one that was down")
+		}
+	})
+}
+
+func TestG17_RolloutGoesBackWhileAMemberIsDown(t *testing.T) {
+	bothForms(t, lockForm{asks: true, rollback: true}, func(c *cluster) {
+		ended := make(chan result)
+		go func() {
+			ended <- c.depot.try("rollout", "start", "/app", "--from", c.tree("second"), "--steps", "a,b,all", "--hold", "20s")
+		}()
+		c.awaitLoaded("second", c.a)
+		c.crash(c.c)
+		c.forget()
+		r := <-ended
+		c.wantText(r, "taken back", "a has not loaded its files yet: its check fails")
+		if r.code != cli.ExitPrecondition || c.file(c.a) != "first" {
+			c.fail("the rollout has not gone back")
+		}
+		c.wantWaitForCheck(c.a)
+		c.wantText(c.a.run("mirror", "confirm", c.target(c.a)), "skipping the restart lock")
+		c.wantRestarts("a")
+		c.awaitLoaded("first", c.a)
+	})
+}
+
+func TestG17_ExpirySkipsTheCheckAlsoAfterARestart(t *testing.T) {
+	bothForms(t, lockForm{asks: true, rollback: true}, func(c *cluster) {
+		c.depot.run("put", "/app/a/token", "secret", "--ttl", "2m")
+		c.wantRestarts("a")
+		c.forget()
+		c.crash(c.c)
+		c.switchOff(c.c)
+		c.await("the token goes", func() bool { return c.read(filepath.Join(c.target(c.a), "token")) == "" })
+		c.switchOff(c.a)
+		c.switchOn(c.a)
+		c.switchOn(c.c)
+		c.wantRestarts("a")
+
+		c.forget()
+		c.chmod(c.a)
+		c.wantWaitForCheck(c.a)
+	})
+}
+
+func TestG17_HolderRepeatsWithoutTheCheckUntilItLosesTheLock(t *testing.T) {
+	bothForms(t, lockForm{asks: true, bare: true}, func(c *cluster) {
+		c.setIll(c.a, true)
+		c.depot.run("put", "/app/a/conf", "second")
+		c.wantRestarts("a")
+		c.newFile("a/picky", "")
+		c.crash(c.c)
+		c.switchOff(c.a)
+		c.forget()
+		c.switchOn(c.a)
+		c.wantRestarts("a")
+
+		c.switchOff(c.a)
+		c.depot.run("rm", "-r", "-y", "/locks/db/a")
+		c.forget()
+		c.switchOn(c.a)
+		c.wantWaitForCheck(c.a)
+	})
+}
