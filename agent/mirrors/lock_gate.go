@@ -204,7 +204,7 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 		if concerned && s.waves.locks.holdsAndFails(m.lockState()) {
 			answer.Activity.FailingHolder = true
 		}
-		if why := m.status.GetLockWait(); concerned && why != "" {
+		if why := restartlock.Narrow(m.status.GetLockWait(), mayRead); concerned && why != "" {
 			answer.Fault, answer.Activity.Doing = lineOf(why, maxLockText), apiv1.MirrorActivity_DOING_UNSPECIFIED
 			if answer.GetActivity().GetOutput() == "" { // the reason names no value
 				answer.Activity.Scope = path

@@ -81,7 +81,7 @@ func (u *lockUser) Grant() string {
 // isRefused reports whether the mirror wants the lock, and the agent has said why it cannot have it.
 func (u *lockUser) isRefused() bool {
 	why := u.Wait()
-	return why != "" && why != restartlock.Waits(u.prefix)
+	return why != "" && why != restartlock.Asking(u.prefix)
 }
 
 // AtGate implements restartlock.User.
@@ -106,7 +106,7 @@ func (u *lockUser) Wait() string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if (u.wanted && !u.isPermitted()) || (u.due && !u.mayChange()) {
-		return cmp.Or(u.why, restartlock.Waits(u.prefix))
+		return cmp.Or(u.why, restartlock.Asking(u.prefix))
 	}
 	return ""
 }
@@ -171,9 +171,9 @@ func (u *lockUser) take(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer, e
 	defer u.mu.Unlock()
 	switch {
 	case err != nil:
-		u.why = restartlock.Waits(u.prefix) + ": the agent cannot be asked: " + kv.ErrorOf(err).Message
+		u.why = restartlock.Hindered(u.prefix, "its agent cannot be asked", kv.ErrorOf(err).Message)
 	case answer == nil:
-		u.why = restartlock.Waits(u.prefix) + ": the agent of this host does not know the setting; upgrade and restart it"
+		u.why = restartlock.Hindered(u.prefix, "its agent does not know the setting", "upgrade and restart it")
 	default:
 		u.why = answer.GetWhy()
 		u.untold = u.untold && need != apiv1.LockRequest_NEED_SKIP
@@ -210,7 +210,7 @@ func (one *Mirror) runLock(ctx context.Context) {
 			granted = u.take(r.GetNeed(), answer, err)
 			told, toldAt = r, time.Now()
 		}
-		if why := u.Wait(); why != logged && why != restartlock.Waits(u.prefix) && ctx.Err() == nil {
+		if why := u.Wait(); why != logged && why != restartlock.Asking(u.prefix) && ctx.Err() == nil {
 			logged = why
 			if why != "" {
 				one.log.Info("a command waits", "reason", why)

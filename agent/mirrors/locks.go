@@ -231,12 +231,12 @@ func (all *locks) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnsw
 	}
 	u.fails, u.seen = r.GetFails(), time.Now()
 	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.Grant, Blocked: !granted && l.stuck}
-	why := l.why
-	if err := all.save(); err != nil && !before.mayBeDown() { // a crash would give the lock back
-		u.Holds, u.Forced, answer.Granted, why = false, false, false, "it cannot be recorded: "+err.Error()
+	if !granted {
+		answer.Why = l.why
 	}
-	if !answer.GetGranted() && why != "" {
-		answer.Why = restartlock.Waits(prefix) + ": " + why
+	if err := all.save(); err != nil && !before.mayBeDown() { // a crash would give the lock back
+		u.Holds, u.Forced = false, false
+		answer = &apiv1.LockAnswer{Why: restartlock.Hindered(prefix, "it cannot record the lock", err.Error())}
 	}
 	return answer, all.changed, nil
 }
@@ -372,7 +372,7 @@ func (all *locks) note(m *apiv1.Mirror) string {
 		l := all.byPrefix[prefix]
 		i := slices.IndexFunc(l.users, func(u *lockUse) bool { return u.Dir == m.GetDir() && u.mayBeDown() })
 		if i < 0 && l.blocked != "" && m.GetRestartLock() == prefix && m.GetLockWait() == "" {
-			return "the restart lock " + prefix + " is not free: " + l.blocked
+			return l.blocked
 		}
 		if i < 0 {
 			continue

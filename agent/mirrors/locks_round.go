@@ -33,7 +33,8 @@ type lockRounds struct {
 	all *locks
 	l   *hostLock
 
-	met     bool // see meet
+	met     bool                // see meet
+	unmet   restartlock.Blocker // why the last call of meet has failed
 	askedAt time.Time
 	answers map[record.PublicKey]*restartlock.Answer // of that time
 	silent  map[record.PublicKey]time.Time           // since when
@@ -41,6 +42,7 @@ type lockRounds struct {
 
 // run ends with ctx, or when the host no longer takes part and its values are gone.
 func (r *lockRounds) run(ctx context.Context) {
+	r.hinder("its agent has yet to catch up with other hosts", "")
 	select {
 	case <-r.all.o.CatchUp.done: // somebody may have removed this host while it was off
 	case <-ctx.Done():
@@ -49,7 +51,7 @@ func (r *lockRounds) run(ctx context.Context) {
 	for logged := ""; ; {
 		next, err := r.round(ctx)
 		if err != nil && ctx.Err() == nil {
-			r.publish(func(l *hostLock) { l.why = err.Error() })
+			r.hinder("it cannot keep its value", err.Error())
 			if err.Error() != logged {
 				logged = err.Error()
 				r.all.o.Log.Warn("the value of a restart lock cannot be kept", "lock", r.l.prefix, "error", err)
@@ -74,6 +76,11 @@ func (r *lockRounds) publish(change func(*hostLock)) {
 	}
 }
 
+// hinder publishes a cause on this host; see restartlock.Hindered.
+func (r *lockRounds) hinder(cause, detail string) {
+	r.publish(func(l *hostLock) { l.why, l.stuck = restartlock.Hindered(l.prefix, cause, detail), false })
+}
+
 // round returns the time until the next one; zero: there is none.
 func (r *lockRounds) round(ctx context.Context) (next time.Duration, err error) {
 	all, prefix := r.all, r.l.prefix
@@ -83,7 +90,7 @@ func (r *lockRounds) round(ctx context.Context) (next time.Duration, err error) 
 	case !takesPart:
 		return r.withdraw(ctx)
 	case leaves:
-		r.publish(func(l *hostLock) { l.why = "this host has left; it takes part again when its agent restarts" })
+		r.hinder("it has left", "it takes part again when its agent restarts")
 		return roundIdle, nil
 	case denied:
 		r.publish(func(l *hostLock) { l.denied, l.why = true, all.whyDenied(prefix) })
@@ -101,6 +108,9 @@ func (r *lockRounds) round(ctx context.Context) (next time.Duration, err error) 
 	r.met = r.met && !own.Version.IsZero()
 	own.Wants = own.Wants && r.met
 	value, blocker := r.decide(ctx, own, v)
+	if !r.met && !own.Holds {
+		blocker = r.unmet
+	}
 	version := own.Version
 	if value != own.Shown || version.IsZero() {
 		version, err = all.write(ctx, v.path, value)
@@ -123,7 +133,8 @@ func (r *lockRounds) round(ctx context.Context) (next time.Duration, err error) 
 		r.watch(ctx, v)
 	}
 	if !r.met && !own.Holds {
-		r.met = r.meet(ctx, v.path)
+		r.unmet = r.meet(ctx, v.path)
+		r.met = r.unmet.Cause == restartlock.NoCause && ctx.Err() == nil
 		return roundAsking, nil
 	}
 	switch {
@@ -239,9 +250,9 @@ func (r *lockRounds) withAnswers(others []lockHost) []restartlock.Host {
 	return hosts
 }
 
-// meet exchanges values with the hosts that may take part, and reports whether that has succeeded. Otherwise hosts that register
-// together could miss each other. One that does not answer in time is left out, since it may have nothing to do with the lock.
-func (r *lockRounds) meet(ctx context.Context, path string) bool {
+// meet exchanges values with the hosts that may take part. Otherwise hosts that register together could miss each other. One that does
+// not answer in time is left out, since it may have nothing to do with the lock. It returns a host whose value this one still lacks.
+func (r *lockRounds) meet(ctx context.Context, path string) (unseen restartlock.Blocker) {
 	all, prefix := r.all, r.l.prefix
 	rights := all.o.Store.Policy()
 	var hosts []lockHost
@@ -258,15 +269,17 @@ func (r *lockRounds) meet(ctx context.Context, path string) bool {
 	}
 	for end := time.Now().Add(wavesAsked); ; {
 		answers := all.askAll(ctx, path, hosts)
-		unseen := false // one of them has a value that this host lacks
+		unseen = restartlock.Blocker{}
 		hosts = slices.DeleteFunc(hosts, func(h lockHost) bool {
 			a := answers[h.key]
 			lacks := a != nil && a.Own.Compare(all.shownAt(h.path)) > 0
-			unseen = unseen || lacks
+			if lacks {
+				unseen = restartlock.Blocker{Host: restartlock.Host{Name: rights.Alias(h.key)}, Cause: restartlock.Behind}
+			}
 			return a == nil || (!lacks && a.Asker.Compare(r.registered()) >= 0)
 		})
 		if len(hosts) == 0 || time.Now().After(end) || !pause.For(ctx, roundAsking) {
-			return !unseen && ctx.Err() == nil
+			return unseen
 		}
 	}
 }
@@ -316,10 +329,10 @@ func (all *locks) lastHeard(host record.PublicKey, latest time.Time) time.Time {
 func (all *locks) whyDenied(prefix string) string {
 	name := all.o.Store.Policy().Alias(all.o.Store.Self())
 	if !selfpath.IsName(name) {
-		return "the policy has no name for this host"
+		return restartlock.Hindered(prefix, "the policy has no name for it", "")
 	}
 	read, write := restartlock.Rules(name, prefix)
-	return fmt.Sprintf("the policy does not let this host take part; it needs the rules `%s` and `%s`, or the same for its group", read, write)
+	return restartlock.Hindered(prefix, "the policy does not let it take part", fmt.Sprintf("it needs the rules `%s` and `%s`, or the same for its group", read, write))
 }
 
 // write sets the value of this host.

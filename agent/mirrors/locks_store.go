@@ -15,7 +15,7 @@ import (
 )
 
 // This file reads from the store which hosts take part in a restart lock. Only the present name of a member counts, and only if that
-// member has written its value at some time. So a host that is retired, revoked or replaced leaves nothing behind.
+// member has written its value at some time, or is marked. So a host that is retired, revoked or replaced leaves nothing behind.
 
 var errLeaves = errors.New("this host leaves")
 
@@ -57,9 +57,10 @@ func (all *locks) read(prefix string, thorough bool) (v lockView, err error) {
 		}
 	}
 	err = snap.List(prefix, false, func(i crdtstore.Item) error {
-		name, _, _ := strings.Cut(record.Relative(prefix, i.Path), "/")
-		if key, named := rights.KeyOf(name); named && len(shown[key]) < 2 { // its value, or not: one other is enough
-			shown[key] = append(shown[key], i)
+		for _, key := range hostsOf(rights, prefix, i) {
+			if len(shown[key]) < 2 { // its value, or not: one other is enough
+				shown[key] = append(shown[key], i)
+			}
 		}
 		return nil
 	})
@@ -94,6 +95,25 @@ func (all *locks) read(prefix string, thorough bool) (v lockView, err error) {
 		}
 	}
 	return v, nil
+}
+
+// hostsOf returns the hosts for which a value below the prefix of a lock counts. People type a mark, so that also counts below a short
+// name, unless a former host of just that name has left it there.
+func hostsOf(rights *acl.Policy, prefix string, i crdtstore.Item) (keys []record.PublicKey) {
+	name, _, _ := strings.Cut(record.Relative(prefix, i.Path), "/")
+	if key, named := rights.KeyOf(name); named {
+		keys = append(keys, key)
+	}
+	isLeftOver := rights.Alias(i.Author) == name && !rights.Live(i.Author)
+	if i.Path == restartlock.Path(prefix, name) || isLeftOver {
+		return keys
+	}
+	for _, key := range rights.Members() {
+		if (acl.Identity{Alias: rights.Alias(key)}).MayBeCalled(name) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 func mayCount(rights *acl.Policy, key record.PublicKey) bool {

@@ -14,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/internal/progress"
+	"syncagent/internal/restartlock"
 )
 
 // The progress of a host decides a wait, but says little to a person. So a host is asked once more, when the result stands: why it waits,
@@ -128,7 +129,7 @@ func (h *hostProgress) mirroredUpTo(stage progress.Stage) (found []progress.Path
 // A command can also print what is not in the store. So short of reading everything, only a caller that may deploy gets the output.
 func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting string, activity *apiv1.MirrorActivity) {
 	mayRead := c.Control || c.MayRead(p, cmp.Or(h.activity.GetScope(), "/"))
-	waiting = h.waiting
+	waiting = restartlock.Narrow(h.waiting, func(lock string) bool { return c.Control || c.MayRead(p, lock) })
 	if waiting != "" && !mayRead {
 		waiting = progress.WaitsForTurn
 	}

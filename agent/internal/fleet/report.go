@@ -15,6 +15,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/printable"
+	"syncagent/internal/restartlock"
 )
 
 const (
@@ -149,7 +150,7 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
 		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}
 		if prefix, err := record.CleanPrefix(a.GetPrefix()); err == nil && mayRead(prefix) {
-			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(a.GetMessage()), prefix
+			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(restartlock.Narrow(a.GetMessage(), mayRead)), prefix
 		}
 		out.Alarms = append(out.Alarms, seen)
 	}
@@ -164,7 +165,7 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
 		seen := &apiv1.LockWait{}
 		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {
-			seen.Prefix, seen.Why = shortText(prefix), shortText(w.GetWhy())
+			seen.Prefix, seen.Why = shortText(prefix), shortText(restartlock.Narrow(w.GetWhy(), mayRead))
 		}
 		out.LockWaits = append(out.LockWaits, seen)
 	}

@@ -45,7 +45,7 @@ func TestG17_ChangeWaitsForAMemberThatIsOff(t *testing.T) {
 		last := slices.MaxFunc(c.members, func(a, b *host) int { return strings.Compare(a.key, b.key) })
 		c.switchOff(last)
 		time.Sleep(time.Minute)
-		names := []string{"restart lock /locks/db", last.name + " has not answered since", "syncagent rm -r /locks/db/" + last.name, "syncagent mirror confirm"}
+		names := []string{last.name + " blocks the restart lock /locks/db: it has not answered since", "syncagent rm -r /locks/db/" + last.name, "syncagent mirror confirm"}
 		others := slices.DeleteFunc(slices.Clone(c.members), func(h *host) bool { return h == last })
 		waited := c.depot.try("put", "/app/all/conf", "second", "--wait", "connected", "--for", "triggered", "--timeout", "30s")
 		c.wantText(waited, names...)
@@ -94,7 +94,7 @@ func TestG17_LockLastsUntilTheProbePassesWithRestoredFiles(t *testing.T) {
 		c.setIll(c.a, true)
 		c.depot.run("put", "/app/b/conf", "second")
 		c.wantRestarts("a")
-		c.wantText(c.b.try("status"), "a has held it since")
+		c.wantText(c.b.try("status"), "a blocks the restart lock /locks/db: it has held it since")
 		c.forget() // after the hold, one success of the probe is enough
 		c.setIll(c.a, false)
 		c.awaitLoaded("second", c.b)
@@ -114,9 +114,12 @@ func TestG17_RolloutAndItsWayBack(t *testing.T) {
 		go func() {
 			stuck <- c.depot.try("rollout", "start", "/app", "--from", c.tree("third"), "--steps", "a,all", "--step-timeout", "2m")
 		}()
-		c.await("the file changes", func() bool { return c.file(c.a) == "third" })
-		c.wantText(<-stuck, "took longer than 2m", "restart lock /locks/db", "c has not answered")
-		c.await("the file is back", func() bool { return c.file(c.a) == "first" })
+		time.Sleep(time.Minute)
+		if c.file(c.a) != "first" {
+			c.fail("the step has changed the file without the lock")
+		}
+		c.wantText(<-stuck, "took longer than 2m", "c blocks the restart lock /locks/db: it has not answered")
+		c.switchOn(c.c)
 		c.wantRestarts()
 	})
 }
@@ -297,7 +300,7 @@ func TestG17_VoidOrRestoredValueBlocks(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.forget()
 		c.wantRestarts()
-		c.wantText(c.a.try("status"), "the policy voids the value of c")
+		c.wantText(c.a.try("status"), "c blocks the restart lock /locks/db: the policy voids its value")
 		c.wantText(c.c.try("status"), "lock-denied", "c /locks/db read", "c /locks/db/{self} write")
 		c.editPolicy(func(text string) string { return text + "@c /locks/db/{self} write\n" })
 		c.awaitLoaded("second", c.members...)

@@ -103,7 +103,7 @@ func (g *gate) has(w wish, take bool) bool {
 		g.wished = time.Now()
 		if !g.asking {
 			g.asking = true
-			go g.ask(w)
+			go g.ask(w, g.waits)
 		}
 	}
 	return w.equal(g.wish) && g.isGranted()
@@ -112,8 +112,9 @@ func (g *gate) has(w wish, take bool) bool {
 // isGranted needs mu.
 func (g *gate) isGranted() bool { return g.waits == nil && time.Since(g.answered) < answerKept }
 
-func (g *gate) ask(w wish) {
-	waits := takeLocks(g.ctx, g.env, w.locks)
+func (g *gate) ask(w wish, last *waitError) {
+	giveBack := func() error { return releaseUnless(g.ctx, g.env, func() bool { return false }) }
+	waits := takeLocks(g.ctx, g.env, w.locks, last, giveBack)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asking = false
@@ -130,8 +131,7 @@ func (g *gate) awaited() *waitError {
 	if current {
 		return waits
 	}
-	r, _ := readState[report](reportFile) // amend reports that error
-	return r.Waits
+	return lastWait()
 }
 
 // Wait implements restartlock.User.

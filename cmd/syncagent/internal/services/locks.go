@@ -26,6 +26,8 @@ import (
 type waitError struct {
 	Locks []string `json:"locks"` // all that the trial needs
 	Why   string   `json:"why"`
+	// Blocked is the one of Locks that another host has or blocks. The trial keeps no other lock until it has that one.
+	Blocked string `json:"blocked,omitempty"`
 }
 
 func (e *waitError) Error() string { return e.Why }
@@ -45,20 +47,42 @@ func locksBetween(before, after []Definition) []string {
 	return LocksOf(slices.Concat(added, stillLocked))
 }
 
-// takeLocks asks for one lock after the other, for up to a second each. It returns nil if the follower has all of them.
-func takeLocks(ctx context.Context, env *cli.Env, locks []string) *waitError {
-	for _, lock := range locks {
-		answer, err := askForTrial(ctx, env, lock, apiv1.LockRequest_NEED_WANT)
-		switch {
-		case api.CodeOf(err) == api.CodeBadRequest:
-			return &waitError{locks, restartlock.Waits(lock) + ", which the running agent does not know: systemctl restart syncagent"}
-		case err != nil:
-			return &waitError{locks, fmt.Sprintf("%s: %s", restartlock.Waits(lock), api.ErrorOf(err).Message)}
-		case !answer.GetGranted():
-			return &waitError{locks, cmp.Or(answer.GetWhy(), restartlock.Waits(lock))}
+// takeLocks asks for one lock after the other, for a trial that has not begun. It returns nil if the follower has all of them. Last is the
+// result of the call before, or nil.
+//
+// A host that blocks one lock may be a holder that fails, and may need the others for the file that repairs it. So takeLocks then calls
+// giveBack, and from then on asks for that lock first.
+func takeLocks(ctx context.Context, env *cli.Env, locks []string, last *waitError, giveBack func() error) *waitError {
+	order, blocked := locks, ""
+	if last != nil && slices.Contains(locks, last.Blocked) {
+		blocked = last.Blocked
+		others := slices.DeleteFunc(slices.Clone(locks), func(lock string) bool { return lock == blocked })
+		order = append([]string{blocked}, others...)
+	}
+	for _, lock := range order {
+		answer := takeLock(ctx, env, lock)
+		if answer.GetGranted() {
+			continue
 		}
+		waits := &waitError{Locks: locks, Why: cmp.Or(answer.GetWhy(), restartlock.Asking(lock))}
+		if lock == blocked || (answer.GetBlocked() && giveBack() == nil) { // after an error, the next call tries again
+			waits.Blocked = lock
+		}
+		return waits
 	}
 	return nil
+}
+
+// takeLock asks for a lock for up to a second.
+func takeLock(ctx context.Context, env *cli.Env, lock string) *apiv1.LockAnswer {
+	answer, err := askForTrial(ctx, env, lock, apiv1.LockRequest_NEED_WANT)
+	switch {
+	case api.CodeOf(err) == api.CodeBadRequest:
+		return &apiv1.LockAnswer{Why: restartlock.Hindered(lock, "the running agent does not know the setting", "systemctl restart syncagent")}
+	case err != nil:
+		return &apiv1.LockAnswer{Why: restartlock.Hindered(lock, "its agent cannot be asked", api.ErrorOf(err).Message)}
+	}
+	return answer
 }
 
 // releaseLocks gives back all locks of the follower. The state must be locked, or that could end the hold of a trial that is beginning.
@@ -70,25 +94,41 @@ func releaseLocks(ctx context.Context, env *cli.Env) error {
 	return err
 }
 
-// releaseUnused gives back the locks that were taken for a trial which has not begun, as when the check has refused its file.
-func releaseUnused(ctx context.Context, env *cli.Env, g *gate) error {
+// errLocksNeeded says that the locks have not been given back, since a trial has begun or may be about to.
+var errLocksNeeded = errors.New("a trial needs the restart locks")
+
+// releaseUnless locks the state, and gives back all locks unless a trial has begun or they are needed.
+func releaseUnless(ctx context.Context, env *cli.Env, needed func() bool) error {
 	lock, err := lockState(ctx)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() //nolint:errcheck // nothing is written to it
 	m, err := readState[memory](memoryFile)
-	r, _ := readState[report](reportFile) // a trial that waits asks again
-	if err != nil || m.Trial != nil || r.Waits != nil || g.inUse() {
+	if err != nil {
 		return err
 	}
+	if m.Trial != nil || needed() {
+		return errLocksNeeded
+	}
 	return releaseLocks(ctx, env)
+}
+
+// releaseUnused gives back the locks that were taken for a trial which has not begun, as when the check has refused its file.
+func releaseUnused(ctx context.Context, env *cli.Env, g *gate) error {
+	return releaseUnless(ctx, env, func() bool { return lastWait() != nil || g.inUse() }) // a trial that waits asks again
+}
+
+// lastWait returns why the last attempt at a trial could not begin; nil if it did not wait.
+func lastWait() *waitError {
+	r, _ := readState[report](reportFile) // amend reports that error
+	return r.Waits
 }
 
 // mayRun reports whether the undoing of a trial may run the commands of a service.
 func (h *host) mayRun(ctx context.Context, t *trial, d *Definition) bool {
 	lock := d.Lock()
-	return lock == "" || (slices.Contains(t.Locks, lock) && takeLocks(ctx, h.env, []string{lock}) == nil)
+	return lock == "" || (slices.Contains(t.Locks, lock) && takeLock(ctx, h.env, lock).GetGranted())
 }
 
 // passLocks gives the locks of a trial that was taken back to the services that return. Each keeps its lock until its command and its

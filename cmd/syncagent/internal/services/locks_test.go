@@ -16,6 +16,7 @@ import (
 // testLocks stands in for the agent's restart locks.
 type testLocks struct {
 	blocked string   // the lock that another host has
+	lasts   bool     // that host does not just ask for it
 	calls   []string // such as "NEED_WANT /locks/a trial"
 }
 
@@ -31,6 +32,7 @@ func (h *testHost) reportMirror(_ context.Context, r *connect.Request[apiv1.Repo
 		}
 		h.locks.calls = append(h.locks.calls, strings.Join(strings.Fields(fmt.Sprintln(asked.GetNeed(), asked.GetPrefix(), user)), " "))
 		answer.Lock = &apiv1.LockAnswer{Granted: asked.GetPrefix() != h.locks.blocked, Why: "web2 has " + asked.GetPrefix()}
+		answer.Lock.Blocked = !answer.GetLock().GetGranted() && h.locks.lasts
 	}
 	return connect.NewResponse(answer), nil
 }
@@ -105,6 +107,36 @@ func TestG17_TrialStopsNothingBeforeItHasItsLocks(t *testing.T) {
 	h.wantLockCalls("NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial", "NEED_DONE trial")
 	h.wantUnits("a b")
 	wantText(t, (&gate{}).Wait(), "")
+}
+
+func TestG17_BlockedTrialGivesItsOtherLocksBack(t *testing.T) {
+	h := newHost(t, "")
+	h.locks.lasts = true
+	h.block("/locks/y")
+	h.place(signed(1, locked("a", "x", "true"), locked("b", "y", "true")))
+	for _, want := range [][]string{{"NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial", "NEED_DONE trial"}, {"NEED_WANT /locks/y trial"}} {
+		if err := makeOnce(t.Context(), h.env); !isWait(err) {
+			t.Fatalf("got %v, want a wait", err)
+		}
+		h.wantLockCalls(want...)
+	}
+	h.block("")
+	must(t, Make(t.Context(), h.env))
+	h.wantLockCalls("NEED_WANT /locks/y trial", "NEED_WANT /locks/x trial", "NEED_DONE trial")
+}
+
+// The gate asks for the locks of a newer file while the trial of an earlier one may still be undone.
+func TestG17_BlockedFileLeavesABegunTrialItsLocks(t *testing.T) {
+	h := newHost(t, "")
+	h.locks.lasts = true
+	h.block("/locks/y")
+	g, both := &gate{ctx: t.Context(), env: h.env}, wish{2, []string{"/locks/x", "/locks/y"}}
+	must(t, writeState(memoryFile, memory{Trial: &trial{Locks: []string{"/locks/x"}}}))
+	g.ask(both, nil)
+	h.wantLockCalls("NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial")
+	must(t, writeState(memoryFile, memory{}))
+	g.ask(both, nil)
+	h.wantLockCalls("NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial", "NEED_DONE trial")
 }
 
 func TestG17_UndoneTrialPassesItsLockToTheService(t *testing.T) {

@@ -91,7 +91,7 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		accept()
 		return nil
 	}
-	h.Waits = takeLocks(ctx, h.env, t.Locks)
+	h.Waits = takeLocks(ctx, h.env, t.Locks, lastWait(), func() error { return releaseLocks(ctx, h.env) })
 	if h.Waits != nil {
 		return h.Waits
 	}
