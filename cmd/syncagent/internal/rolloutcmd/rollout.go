@@ -111,6 +111,7 @@ func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollo
 	case errors.Is(err, rollout.ErrTakenBack) && s.Begun == 0:
 		return api.Errorf("taken_back", "%w", err).WithHint("no host had it yet")
 	case errors.Is(err, rollout.ErrTakenBack):
+		d.AwaitWayBack(ctx, s)
 		return api.Errorf("taken_back", "%w", err).
 			WithHint("all hosts have their old files again; if a command refused the change, `syncagent status` on its host shows the output for an hour")
 	case errors.Is(err, rollout.ErrOther):

@@ -3,6 +3,7 @@ package rolloutcmd
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +27,9 @@ func Stop(env *cli.Env) *cobra.Command {
 	return cmd
 }
 
+// wayBackWait is how long stop spends on finding the hosts whose command waits.
+const wayBackWait = 10 * time.Second
+
 func runStop(ctx context.Context, env *cli.Env, args []string, o writer.Options) error {
 	agent, err := o.Agent(env)
 	if err != nil {
@@ -44,5 +48,10 @@ func runStop(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		return mayNotWrite(s.Prefix, err)
 	}
 	env.Note("the change of %s is taken back", s.Prefix)
+	if len(s.Hosts) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, wayBackWait)
+		defer cancel()
+		(&rollout.Steps{Client: agent, Warn: env.Warn}).AwaitWayBack(ctx, s)
+	}
 	return nil
 }

@@ -1,0 +1,18 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+)
+
+// AwaitWayBack waits a moment for the hosts of a rollout that was taken back. Then it warns of each host whose application may still run
+// the change, because its command waits for a restart lock or for its check.
+func (d *Steps) AwaitWayBack(ctx context.Context, s *Status) {
+	d.waitShown(ctx, s)
+	hosts, _, _ := d.hosts(ctx, s.Prefix) // the rollout has ended either way
+	for _, h := range hosts {
+		if h.waiting != "" && slices.Contains(s.Hosts, h.ID) {
+			d.warnOnce(h.Name + " has not loaded its files yet: " + h.waiting)
+		}
+	}
+}
