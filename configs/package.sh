@@ -38,6 +38,7 @@ stage() {
 	put 644 configs/syncagent-mirror@.service usr/lib/systemd/system/syncagent-mirror@.service
 	put 644 configs/syncagent-render@.service usr/lib/systemd/system/syncagent-render@.service
 	put 644 configs/syncagent-services.service usr/lib/systemd/system/syncagent-services.service
+	put 644 configs/syncagent.preset usr/lib/systemd/system-preset/90-syncagent.preset
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
 	put 755 configs/acme-hook usr/share/syncagent/acme-hook
 	put 755 configs/dehydrated-hook usr/share/syncagent/dehydrated-hook
@@ -125,6 +126,15 @@ Copyright: the authors of syncagent
 License: Apache-2.0, see /usr/share/common-licenses/Apache-2.0
 The licences and notices of the linked modules are in /usr/share/doc/syncagent/licenses.txt
 END
+	case $version in *-*) changelog=changelog.Debian.gz ;; *) changelog=changelog.gz ;; esac # dpkg takes what follows - for a revision
+	gzip -9n >"$root/usr/share/doc/syncagent/$changelog" <<END
+syncagent ($version) unstable; urgency=medium
+
+  * See CHANGELOG.md and docs/upgrade.md in /usr/share/doc/syncagent.
+
+ -- the authors of syncagent <>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
+END
+	(cd "$root" && find usr -type f | LC_ALL=C sort | xargs md5sum) >"$root/DEBIAN/md5sums"
 	script() { printf '#!/bin/sh\nset -e\n%s\n' "$2" >"$root/DEBIAN/$1" && chmod 755 "$root/DEBIAN/$1"; }
 	script postinst "[ \"\$1\" = configure ] || exit 0
 $after_install

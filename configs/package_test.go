@@ -24,7 +24,7 @@ func TestPackages(t *testing.T) {
 		"deb": {
 			tools: []string{"dpkg-deb"}, file: "syncagent_1.2.3_arm64.deb",
 			list: func(file string) []string { return []string{"dpkg-deb", "--contents", file} },
-			rows: []string{`-rwxr-xr-x root/root .* \./usr/bin/syncagent\n`, `/usr/share/zsh/vendor-completions/_syncagent\n`},
+			rows: []string{`-rwxr-xr-x root/root .* \./usr/bin/syncagent\n`, `/usr/share/zsh/vendor-completions/_syncagent\n`, `/changelog.gz\n`},
 			not:  "/etc/syncagent/syncagent.yaml",
 		},
 		"rpm": {
@@ -58,7 +58,7 @@ func TestPackages(t *testing.T) {
 			list := output(t, tree, p.list("dist/"+p.file)...)
 			for _, row := range append(p.rows,
 				`/usr/lib/systemd/system/syncagent.service\n`, `/usr/lib/systemd/system/syncagent-mirror@.service\n`,
-				`/usr/lib/systemd/system/syncagent-render@.service\n`,
+				`/usr/lib/systemd/system/syncagent-render@.service\n`, `/usr/lib/systemd/system-preset/90-syncagent.preset\n`,
 				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,
@@ -69,6 +69,10 @@ func TestPackages(t *testing.T) {
 			}
 			if kind == "rpm" && !strings.Contains(output(t, tree, "rpm", "-qpL", "dist/"+p.file), "licenses.txt") {
 				t.Error("an installation without documents lacks the licences")
+			}
+			if kind == "deb" {
+				output(t, tree, "sh", "-ec", `dpkg-deb -R "$0" files; cd files; md5sum --check DEBIAN/md5sums
+					test "$(wc -l <DEBIAN/md5sums)" = "$(find usr -type f | wc -l)"`, "dist/"+p.file)
 			}
 			if p.not != "" && strings.Contains(list, p.not) {
 				t.Errorf("it has %s", p.not)
