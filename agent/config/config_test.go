@@ -117,6 +117,7 @@ func TestConfigSyntax(t *testing.T) {
 		"broken":    {"name: [a\n", `[1:7]`},
 		"tabs":      {"api:\n\thttp: x\n", `[`},
 		"documents": {"name: a\n---\nname: b\n", `a second document`},
+		"vault":     {"$ANSIBLE_VAULT;1.1;AES256\n3339\n", `encrypted by Ansible Vault`},
 		"list":      {"- a\n", `want keys with values here, not a list`},
 		"anchor":    {"name: &x a\n", `anchor`},
 		"nested":    {"name: {a: b}\n", `name: want one value here, not keys with values`},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -25,6 +26,10 @@ func (r *reader) yaml(text []byte) {
 
 // document returns the only document of a file; nil if it has none, or a fault.
 func (r *reader) document(text []byte) (body ast.Node) {
+	if bytes.HasPrefix(text, []byte("$ANSIBLE_VAULT;")) {
+		r.faultAt(nil, Fault{Message: "the file is encrypted by Ansible Vault: run `ansible-vault decrypt` before you edit or install it"})
+		return nil
+	}
 	r.spaces = oddspace.Find(text)
 	file, err := nesting.ParseYAML(text)
 	if deep, ok := errors.AsType[*nesting.Error](err); ok {
