@@ -40,6 +40,10 @@ func CheckHost(file string) error {
 // Enable opts in: it notes who this host is, and starts the agent and the follower. With wait it returns when the services are ready.
 func Enable(ctx context.Context, env *cli.Env, wait bool) error {
 	cfg, err := protectedConfig(env)
+	if errors.Is(err, fs.ErrNotExist) {
+		return api.Errorf(api.CodeOf(err), "this host has no configuration: %w", err).
+			WithHint("install the shared file of your fleet there, with mode 0600; without one, give --services to `syncagent init` or `syncagent join`")
+	}
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
@@ -30,16 +31,33 @@ const (
 func awaitServices(ctx context.Context, env *cli.Env) error {
 	waiting, cancel := context.WithTimeout(ctx, cmp.Or(env.Timeout, defaultWait))
 	defer cancel()
-	done := env.Busy("waiting for the services")
+	bar := env.NewProgress("waiting for the services", "")
 	var all []Definition
+	var noted []string
 	status, err := await(waiting, env, func(s *apiv1.StatusResponse) (missing *failure, broken bool) {
-		all, missing, broken = definitionsHere(s)
-		if missing != nil {
-			return missing, broken
+		if copied := alarmsOf(s, alarmcode.Copied); len(copied) > 0 { // its services look ready, with the files of the image
+			return &failure{brief: copied[0]}, true
 		}
-		return notReady(s, all)
+		all, missing, broken = definitionsHere(s)
+		if missing == nil {
+			missing, broken = notReady(s, all)
+		}
+		if missing == nil {
+			return nil, false
+		}
+		for _, reason := range whyAlone(s) {
+			if !strings.Contains(missing.Error(), reason) {
+				missing.brief += "\n" + reason
+			}
+			if !slices.Contains(noted, reason) {
+				bar.Clear()
+				env.Note("waiting: %s", reason)
+				noted = append(noted, reason)
+			}
+		}
+		return missing, broken
 	})
-	done()
+	bar.End()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -48,6 +66,21 @@ func awaitServices(ctx context.Context, env *cli.Env) error {
 			WithHint("the host keeps trying; `syncagent status` and `journalctl -u %s` show how far it is", followerUnit)
 	}
 	return noteReady(ctx, env, status, all)
+}
+
+// whyAlone returns what keeps this host from the members of its network.
+func whyAlone(status *apiv1.StatusResponse) []string {
+	return append(alarmsOf(status, alarmcode.Invitation, alarmcode.Refused, alarmcode.NoMember), status.GetJoining()...)
+}
+
+// alarmsOf returns a line for each alarm that has one of these codes.
+func alarmsOf(status *apiv1.StatusResponse, codes ...string) (lines []string) {
+	for _, a := range status.GetAlarms() {
+		if slices.Contains(codes, a.GetCode()) {
+			lines = append(lines, a.GetCode()+": "+a.GetMessage())
+		}
+	}
+	return lines
 }
 
 // awaitFollower gives the follower a moment to report, so that a `services apply --wait` that comes next counts this host. One that has
