@@ -13,8 +13,8 @@
     - name: install nginx
       ansible.builtin.apt:
         name: nginx
+        update_cache: true
 
     - name: follow the services file
-      ansible.builtin.command:
-        cmd: syncagent services enable
-        creates: /etc/systemd/system/multi-user.target.wants/syncagent-services.service
+      ansible.builtin.command: syncagent services enable
+      changed_when: false      # it is safe to repeat

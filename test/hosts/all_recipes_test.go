@@ -105,29 +105,21 @@ func moveAdminKey(r *reader) {
 	admin.soon("syncagent put /ready yes --wait all")
 }
 
-// addHosts starts web4 as cloud-init would, and web5 as a host of an autoscaling group. The Ansible play then finds nothing to do on web4.
+// addHosts starts web4 as cloud-init would, and web5 as a host of an autoscaling group.
 func addHosts(r *reader) {
 	var cloud struct {
 		Files    []struct{ Path, Permissions string } `yaml:"write_files"`
 		Commands []string                             `yaml:"runcmd"`
 	}
-	var plays []struct {
-		Tasks []struct {
-			Command struct{ Cmd, Creates string } `yaml:"ansible.builtin.command"`
-		}
+	if err := yaml.Unmarshal([]byte(typedAgain(r.t, "docs/joining.md", "#cloud-config")), &cloud); err != nil {
+		r.t.Fatal(err)
 	}
-	for begins, into := range map[string]any{"#cloud-config": &cloud, "- hosts: all": &plays} {
-		if err := yaml.Unmarshal([]byte(typedAgain(r.t, "docs/joining.md", begins)), into); err != nil {
-			r.t.Fatal(err)
-		}
-	}
-	file, last := cloud.Files[0], plays[0].Tasks[len(plays[0].Tasks)-1].Command
+	file := cloud.Files[0]
 
 	const scaling = "docs/autoscaling.md"
 	r.console(typedAgain(r.t, scaling, "admin$ syncagent acl invite"))
 	r.run("lab", "cd /mnt/"+outside+"/root/root; cp fleet/syncagent.yaml /mnt/web4/root/root/; install -m 600 invitation /mnt/web5/root/root/")
 	r.run("web5", "mv invitation /run/\n"+typedAgain(r.t, scaling, "syncagent join"))
-	r.run("web4", "test ! -e "+last.Creates+"; install -m "+file.Permissions+" syncagent.yaml "+file.Path+"\n"+strings.Join(cloud.Commands, "\n"))
-	r.run("web4", "test -e "+last.Creates+"; "+last.Cmd)
+	r.run("web4", "install -m "+file.Permissions+" syncagent.yaml "+file.Path+"\n"+strings.Join(cloud.Commands, "\n"))
 	r.host("admin").soon("syncagent hosts /syncagent/services | grep -c '^web' | grep -x 5; syncagent hosts /syncagent/services")
 }

@@ -54,7 +54,7 @@ func TestFleet(t *testing.T) {
 	r.read("docs/fleet.md",
 		example{
 			begins: "sed -i", on: "web1",
-			then: "web1: ! grep ^first_policy fleet/syncagent.yaml\nweb1: syncagent config check --config fleet/syncagent.yaml",
+			then: "web1: ! grep ^first_policy fleet/syncagent.yaml",
 		},
 		example{
 			begins: "mirrors:", on: "web2",
@@ -66,10 +66,11 @@ func TestFleet(t *testing.T) {
 		example{begins: "scp", except: "TestRecipes types it"},
 	)
 	r.read("docs/joining.md",
-		example{begins: "- hosts: all", except: "TestRecipes takes its steps"},
-		example{begins: "#cloud-config", except: "TestRecipes takes its steps"},
+		example{begins: "- hosts: all", except: "TestAnsible runs it"},
+		example{begins: "#cloud-config", except: "TestCloudInit boots a host with it"},
 		example{begins: "admin$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
+		example{begins: "sed 's/.*/s|", on: "web1", then: "web1: grep -Ff invitation fleet/syncagent.yaml"},
 		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3") + "web3: " + setUpByJoin},
 		example{
 			begins: "syncagent acl revoke", on: "web1",

@@ -156,6 +156,16 @@ func (h *host) stop() {
 	}
 }
 
+// bootAsImage seals the host as a golden image, and boots it. Without a machine ID, systemd takes that for a first boot, and applies its presets.
+func (h *host) bootAsImage() {
+	h.t.Helper()
+	h.must("systemctl mask --quiet systemd-firstboot; rm -f /var/lib/dbus/machine-id /etc/machine-id; echo uninitialized >/etc/machine-id")
+	h.stop()
+	if err := h.boot(); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
 // domain ends the name of a hardened host.
 const domain = ".corp.test"
 

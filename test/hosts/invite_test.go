@@ -10,11 +10,13 @@ import (
 func TestAutoscaling(t *testing.T) {
 	const give = "lab: install -m 600 /mnt/web1/root/root/invitation /mnt/NAME/root/root/invitation\nNAME: mv invitation /run/\n"
 	given := func(name string) string { return strings.ReplaceAll(give, "NAME", name) }
+	firstInvitation := map[string]string{"invite-hosts-2": "invite-hosts"} // this network has no permanent one
 	r := network(t, 7, 1)
 	r.read("docs/autoscaling.md",
-		example{begins: "admin$ syncagent acl invite", then: "web1: mv /etc/syncagent/admin.key /mnt"},
+		example{begins: "admin$ syncagent acl invite", with: firstInvitation, then: "web1: mv /etc/syncagent/admin.key /mnt"},
 		example{begins: "syncagent join", on: "web2", before: given("web2"), then: "web2: syncagent put /ready yes --wait web1"},
-		example{begins: "admin$ syncagent hosts -l"},
+		example{begins: "#cloud-config", except: "TestCloudInit boots a host with it"},
+		example{begins: "admin$ syncagent hosts -l", with: firstInvitation},
 	)
 	join := func(name string) {
 		r.each(given(name), r.run)

@@ -48,9 +48,13 @@ const (
 	applicationsTest    = "TestApplications"
 )
 
+// ansiblePackages make each host a control node and a managed one.
+const ansiblePackages = "ansible-core python3-apt openssh-server sudo"
+
 // extraPackages are those that a test needs beside the system, unless it runs with -short.
 var extraPackages = map[string]string{
 	applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki", "TestRestartLock": "etcd-server etcd-client",
+	"TestAnsible": ansiblePackages, "TestAnsibleRole": ansiblePackages, "TestCloudInit": "cloud-init",
 }
 
 // debian12Packages are left out on other releases: docs/etc.md has the paths of PostgreSQL 15, Debian 11 has no such plugin, and docs/restart-lock.md
@@ -69,6 +73,9 @@ func packagesOf(test string) string {
 		return enginePackages
 	}
 	names := strings.Fields(extraPackages[test])
+	if _, release, _ := mirror(); release == "bullseye" { // it has no such package
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "ansible-core" })
+	}
 	if !isDebian12() {
 		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(debian12Packages, name) })
 	}
@@ -250,7 +257,8 @@ func uncompressed(pkg, scratch string) (string, error) {
 // The tests of the installation purge it, and install /root/syncagent.deb on the running host.
 //
 // The layer also masks what no host uses and each would pay for: logins, the timers of apt, and the generators for disks, terminals
-// and init scripts, which run at every daemon-reload.
+// and init scripts, which run at every daemon-reload. cloud-init is turned off, and knows no data source but a local seed:
+// it must never look for the metadata service of a cloud.
 func installed(pkg, system, layer string) (string, error) {
 	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "sh", "-ec", `mount -t tmpfs -o mode=755 tmpfs /mnt
 mkdir -m 755 /mnt/upper /mnt/work /mnt/root
@@ -264,6 +272,10 @@ env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot /mnt/root sh 
 	for generator in /lib/systemd/system-generators/systemd-*; do
 		ln -s /dev/null "/etc/systemd/system-generators/${generator##*/}"
 	done'
+if [ -d /mnt/root/etc/cloud ]; then
+	touch /mnt/root/etc/cloud/cloud-init.disabled
+	printf '%s\n' 'datasource_list: [NoCloud]' 'network: {config: disabled}' >/mnt/root/etc/cloud/cloud.cfg.d/90_dpkg.cfg
+fi
 if [ "$4" = true ]; then
 	for unit in syncagent syncagent-mirror@ syncagent-render@ syncagent-services; do
 		mkdir "/mnt/root/lib/systemd/system/$unit.service.d"

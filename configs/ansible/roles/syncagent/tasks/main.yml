@@ -10,7 +10,6 @@
     deb: /var/cache/syncagent.deb
   when: syncagent_package != ""
 
-# Both are safe to repeat: a host that has an identity keeps it.
 - name: make the network on the first host
   ansible.builtin.command:
     cmd: syncagent init --name {{ syncagent_name }}
@@ -24,19 +23,24 @@
     state: started
   when: inventory_hostname == syncagent_first
 
+# This fails on a host that lacks its identity or its configuration. Only such a host needs a token, and so the admin key.
+- name: look for hosts that have not joined
+  ansible.builtin.command: syncagent id
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  register: syncagent_id
+
 - name: make a token
   ansible.builtin.command: syncagent token
   delegate_to: "{{ syncagent_first }}"
-  run_once: true
+  when: syncagent_id.rc != 0
   changed_when: false
-  check_mode: false        # it changes nothing, and the next task needs it with --check as well
   register: syncagent_token
 
-- name: join the others
+- name: join them
   ansible.builtin.command: syncagent join {{ syncagent_token.stdout_lines | last }} --name {{ syncagent_name }}
-  when: inventory_hostname != syncagent_first
-  changed_when: "'nothing changed' not in syncagent_joined.stderr"
-  register: syncagent_joined
+  when: syncagent_token is not skipped
 
 - name: start the agents
   ansible.builtin.systemd:
@@ -44,18 +48,46 @@
     enabled: true
     state: started
 
+- name: ask the first host for its network
+  ansible.builtin.command: syncagent status -o json
+  delegate_to: "{{ syncagent_first }}"
+  run_once: true
+  changed_when: false
+  check_mode: false
+  register: syncagent_first_status
+
 - name: look for hosts that were never admitted
   ansible.builtin.command: syncagent status -o json
   changed_when: false
   check_mode: false
   register: syncagent_status
 
+- name: check that all hosts are in one network
+  ansible.builtin.assert:
+    that: (syncagent_status.stdout | from_json).network == (syncagent_first_status.stdout | from_json).network
+    fail_msg: >-
+      This host is in another network than {{ syncagent_first }}. If that host was rebuilt, stop its agent, remove /etc/syncagent/* and
+      /var/lib/syncagent there, and set syncagent_first to a member that has the admin key.
+    quiet: true
+
 - name: admit them
   ansible.builtin.command:
-    argv: [syncagent, acl, admit, "{{ syncagent_joined.stdout_lines | last }}"]
+    argv: [syncagent, acl, admit, "identity {{ syncagent_host.name }} {{ syncagent_host.peer_id }}"]
+  vars:
+    syncagent_host: "{{ syncagent_status.stdout | from_json }}"
   delegate_to: "{{ syncagent_first }}"
   throttle: 1
   when: "'\"no-policy\"' in syncagent_status.stdout"
+  register: syncagent_admitted
+
+- name: wait until they have the policy
+  ansible.builtin.command: syncagent status -o json
+  when: syncagent_admitted is changed
+  changed_when: false
+  register: syncagent_status
+  until: "'\"no-policy\"' not in syncagent_status.stdout"
+  retries: 60
+  delay: 2
 
 - name: make the directories of mirrors
   ansible.builtin.file:
