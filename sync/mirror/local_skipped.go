@@ -3,7 +3,6 @@ package mirror
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -59,35 +58,40 @@ func (s *session) rescanSkipped() error {
 	return nil
 }
 
-// processOwner names the user and group of this process.
-var processOwner = sync.OnceValue(func() string { return ownerName(uint32(os.Geteuid()), uint32(os.Getegid())) })
+// howToRead returns the remedy for an unreadable directory. It names the user and group of this process.
+var howToRead = sync.OnceValue(func() string {
+	return fmt.Sprintf("let %s read and enter it, or exclude it", ownerName(uint32(os.Geteuid()), uint32(os.Getegid())))
+})
 
 // failSkipped records the failures of skipped directories. It follows each plan, which takes a directory for a path without a file.
 func (s *session) failSkipped() {
 	for dir, err := range s.skipped {
 		switch {
-		case errors.Is(err, fs.ErrPermission):
-			s.todo.setFailing(dir, fmt.Sprintf("the directory cannot be read (permission denied), so its files are not published: "+
-				"let %s read and enter it, or exclude it", processOwner()))
 		case !errors.Is(err, tree.ErrNested):
-			s.todo.setFailing(dir, fmt.Sprintf("the directory cannot be read (%s), so its files are not published: repair or exclude it", fsys.Describe(err)))
+			s.todo.setFailing(dir, fmt.Sprintf("the directory cannot be read (%s), so its files are not published: %s", fsys.Describe(err), howToRead()))
 		case s.once:
 			s.todo.setFailing(dir, err.Error())
 		}
 	}
 }
 
-// notes names the directories that have a marker.
-func (all skippedDirs) notes() []string {
-	var marked []string
-	for _, dir := range slices.Sorted(maps.Keys(all)) {
-		if errors.Is(all[dir], tree.ErrNested) {
+// skippedNotes names the directories that have a marker. It also names the unreadable ones if there are several problems, since the
+// mirror's error has only the first.
+func (s *session) skippedNotes() (notes []string) {
+	var marked, unreadable []string
+	for _, dir := range slices.Sorted(maps.Keys(s.skipped)) {
+		if errors.Is(s.skipped[dir], tree.ErrNested) {
 			marked = append(marked, dir)
+		} else {
+			unreadable = append(unreadable, dir)
 		}
 	}
-	if len(marked) == 0 {
-		return nil
+	if len(unreadable) > 0 && len(s.reasons()) > 1 {
+		notes = append(notes, fmt.Sprintf("a directory that cannot be read is not published: %s; %s", nameSome(unreadable), howToRead()))
 	}
-	return []string{fmt.Sprintf("a directory with the marker %s of another mirror is not published: %s; removing the marker publishes "+
-		"its files, even secret ones; exclude the directory to end this note", layout.Marker, nameSome(marked))}
+	if len(marked) > 0 {
+		notes = append(notes, fmt.Sprintf("a directory with the marker %s of another mirror is not published: %s; removing the marker publishes "+
+			"its files, even secret ones; exclude the directory to end this note", layout.Marker, nameSome(marked)))
+	}
+	return notes
 }

@@ -149,6 +149,17 @@ func TestUnreadableDirectoryFailsForAsLongAsItIs(t *testing.T) {
 	})
 }
 
+func TestUnreadableDirectoryIsNamedBehindAnotherProblem(t *testing.T) {
+	t.Parallel()
+	b := publishedBench(t, ModePush)
+	b.write("denied", "1")
+	b.write("news/a", "1")
+	m, _ := b.withClosed("news")
+	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) || !strings.Contains(notesOf(m), "not published: news; let ") {
+		t.Errorf("%v, notes %q", err, notesOf(m))
+	}
+}
+
 func TestUnreadableDirectoryWithoutSelectedFilesIsNoFailure(t *testing.T) {
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.opt.Include, b.opt.Exclude = []string{"**", "*.part"}, []string{"/private/**", "keys/*"}

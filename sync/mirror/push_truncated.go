@@ -33,7 +33,7 @@ type truncations struct {
 	// maps have the modification times of such files by path. Each counts as open until it changes, or the watch reports an event.
 	watched map[string]int64 // as of the last plan, less those with an event; nil: not loaded yet
 	found   map[string]int64 // by the plan that is being made
-	saved   map[string]int64
+	saved   map[string]int64 // in truncatedFile
 }
 
 // beginPlan returns the function for plan.Rules.Truncated.
@@ -82,13 +82,13 @@ func (t *truncations) endPlan(ctx context.Context, p *plan.Plan) error {
 	}
 	t.held = nil
 	for _, i := range p.Truncated {
-		switch {
-		case emptyValue[i.Path]: // it has had no content, and the publisher only adopts it
+		if emptyValue[i.Path] { // it has had no content, and the publisher only adopts it
 			p.Push = append(p.Push, i)
-		case t.once:
+			continue
+		}
+		t.held = append(t.held, i)
+		if t.once {
 			t.todo.setFailing(i.Path, whyTruncated)
-		default:
-			t.held = append(t.held, i)
 		}
 	}
 	return nil
@@ -116,7 +116,7 @@ func (t *truncations) notes() []string {
 	paths := plan.Paths(t.held)
 	note := fmt.Sprintf("an emptied file that is open for writing is not published until it has content or is closed: %s", nameSome(paths))
 	if slices.ContainsFunc(paths, func(path string) bool { return t.watched[path] != 0 }) {
-		note += "; if it was closed while the mirror did not run, touch it"
+		note += "; if no program has it open any more, touch it"
 	}
 	return []string{note}
 }

@@ -272,7 +272,7 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("a link or a device in place of a file is not published: %s; other hosts keep the old content, "+
 			"and the next change of the value replaces the link", nameSome(slices.Sorted(maps.Keys(found.linked)))))
 	}
-	notes = append(notes, s.skipped.notes()...)
+	notes = append(notes, s.skippedNotes()...)
 	notes = append(notes, s.truncations.notes()...)
 	notes = append(notes, s.writers.notes()...)
 	notes = append(notes, s.hazards.notes()...)
