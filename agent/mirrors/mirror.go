@@ -59,10 +59,11 @@ type Mirror struct {
 	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
 
 	// See Start.
-	standsIn bool        // it never runs
-	opening  stall.Timer // of the mirror for which this one stands in
-	relieved atomic.Bool // that mirror is there, and continues the reports
-	reportID string      // empty: Report chooses one
+	standsIn  bool        // it never runs
+	opening   stall.Timer // of the mirror for which this one stands in
+	relieved  atomic.Bool // that mirror is there, and continues the reports
+	hostStops atomic.Bool // its process ends because the host shuts down; see reportShutdown
+	reportID  string      // empty: Report chooses one
 
 	signsOff    bool        // see Setup.SignOff
 	handsOver   bool        // see HandOver

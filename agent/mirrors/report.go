@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/interrupt"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
@@ -51,20 +52,25 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	defer lock.Wait()
 	defer stopLocking()
 	reports, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	var reporting sync.WaitGroup
-	one.endReports = func() { stop(context.Cause(ctx)); reporting.Wait() }
+	reported := make(chan struct{})
+	one.endReports = func() {
+		one.reportShutdown(ctx, reported)
+		stop(context.Cause(ctx))
+		<-reported
+	}
 	defer func() {
 		one.superseded.Store(one.handsOver && errors.Is(context.Cause(ctx), ErrSuperseded))
 		if !one.superseded.Load() {
 			one.endReports()
 		}
 	}()
-	reporting.Go(func() {
+	go func() {
+		defer close(reported)
 		one.awaitJournal(reports)
 		if err := one.Report(reports, c); err != nil && reports.Err() == nil {
 			one.log.Info("the agent takes no reports of this mirror: its status and rollouts do not show it", "error", err)
 		}
-	})
+	}()
 	return one.runUnlessHung(ctx, &paths{})
 }
 
@@ -135,6 +141,8 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		api.RepairText(r)
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		switch e := kv.ErrorOf(err); {
+		case e == nil && r.GetMirror().GetCause() == cause.HostStops:
+			return nil
 		case e == nil:
 			accepted, warned, revision = true, false, answer.Msg.GetRevision()
 			if one.predecessor != nil {
@@ -205,6 +213,9 @@ func (one *Mirror) report(waiting, aside []mirror.Planned, reconnects bool) *api
 	if one.superseded.Load() { // its problem is that of the next mirror, if any
 		m.State, m.LastError, m.Cause = string(mirror.StateSyncing), "", ""
 	}
+	if one.hostStops.Load() {
+		m.Cause = cause.HostStops
+	}
 	r, settings, id := now.message(), one.waveSettings(), one.Identity()
 	r.State.Journal, r.State.Volume, r.State.Boot = id.Journal, id.Volume, bootID()
 	r.Waves, r.Tests, r.ShareOutput = settings.Steps, settings.Tests, settings.ShareOutput
@@ -228,8 +239,8 @@ var ErrSuperseded = errors.New("another mirror takes its place")
 // endedOnPurpose reports whether somebody at a terminal ended a process, whose context this is. A service manager stops services by
 // SIGTERM, also when the host goes down.
 func endedOnPurpose(ctx context.Context) bool {
-	cause := context.Cause(ctx)
-	return errors.Is(cause, interrupt.ErrSignal) || errors.Is(cause, ErrHangup) || errors.Is(cause, ErrSuperseded) || isEarlierInterrupt(cause)
+	why := context.Cause(ctx)
+	return errors.Is(why, interrupt.ErrSignal) || errors.Is(why, ErrHangup) || errors.Is(why, ErrSuperseded) || isEarlierInterrupt(why)
 }
 
 // answerAll answers the agent's questions. A mirror that has just got its read right tries again at once, and reports no fault: that would

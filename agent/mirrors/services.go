@@ -69,6 +69,7 @@ type service struct {
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	stopped    bool      // its last turn said that another host has stopped its change
 	removed    bool      // its end is no fault; set by markRemoved until its next report
+	returns    bool      // it has ended with its host, or has not reported since the agent's start; see mayStillReport
 	slot       *commandSlot
 	copiesSlot *commandSlot                     // an erasure asks every second, and must not make the commands of operators fail as busy
 	shownAs    string                           // see rename
@@ -93,7 +94,7 @@ func newServices(waves *waves, file string, log *slog.Logger) (*services, error)
 	}
 	for key, known := range s.kept {
 		known.Dir = cmp.Or(known.Dir, key) // earlier releases have only the key
-		s.list[key] = &service{serviceInfo: known, gate: waves.newGate(known.memoryName(), known.Waves)}
+		s.list[key] = &service{serviceInfo: known, gate: waves.newGate(known.memoryName(), known.Waves), returns: true}
 		s.ended(key)
 	}
 	s.rename()

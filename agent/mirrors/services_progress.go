@@ -23,7 +23,7 @@ const (
 	// tries its file again, so `services apply --wait` has no answer yet.
 	followerReturns = 30 * time.Second
 	// startGrace is how long a wait expects the services that have not reported since the agent's start. At a boot they start after it,
-	// and after its restart they have to connect again.
+	// and after its restart they have to connect again. It also covers the time for which the agent outlasts them at a shutdown.
 	startGrace = 30 * time.Second
 )
 
@@ -72,10 +72,8 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	return all
 }
 
-// mayStillReport reports whether the service is known only from before the agent's start, and is within startGrace.
-func (one *service) mayStillReport() bool {
-	return one.seen.IsZero() && !one.gone.IsZero() && time.Since(one.gone) < startGrace
-}
+// mayStillReport reports whether the service does not run, but is expected back within startGrace.
+func (one *service) mayStillReport() bool { return one.returns && time.Since(one.gone) < startGrace }
 
 // followsGroups reports whether the service is the follower of the services of groups, and runs or is about to.
 func (one *service) followsGroups() bool {

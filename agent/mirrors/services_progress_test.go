@@ -8,10 +8,11 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 )
 
-func TestWaitExpectsAServiceOnlyAfterTheStartOfTheAgent(t *testing.T) {
+func TestWaitExpectsAServiceOnlyAroundARestartOfTheHostOrAgent(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "services.json")
 	bubble.Test(t, func(t *testing.T) {
@@ -51,5 +52,13 @@ func TestWaitExpectsAServiceOnlyAfterTheStartOfTheAgent(t *testing.T) {
 		start()
 		runAndStop()
 		wantFault("it has reported and stopped within the grace", true)
+		last := report("/srv/files", "pull")
+		last.Mirror.Cause = cause.HostStops
+		if _, err := s.report(t.Context(), last); err != nil {
+			t.Fatal(err)
+		}
+		wantFault("its host shuts down", false)
+		time.Sleep(startGrace)
+		wantFault("the agent has outlasted the shutdown", true)
 	})
 }

@@ -37,6 +37,14 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
+	if m.GetCause() == cause.HostStops {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		one.returns = true
+		s.ended(r.GetId())
+		s.save()
+		return &apiv1.ReportMirrorResponse{Revision: reportRevision}, nil
+	}
 	held := reportHeld
 	turn, looked := s.decide(one, lacks.waiting, (*waveGate).decide)
 	turnAside, lookedAside := s.decide(one, lacks.aside, (*waveGate).decideAside)
@@ -123,7 +131,7 @@ func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state)
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
 	one.Lock = m.GetRestartLock()
 	one.state, one.seen = now, time.Now()
-	one.End = serviceEnd{}
+	one.End, one.returns = serviceEnd{}, false
 	one.removed = m.GetCause() == cause.Ended // nobody expects it back
 	if one.gate != nil {
 		one.gate.note(&now)

@@ -5,6 +5,9 @@ package cause
 // Turn is the cause of a mirror that syncs only because a change waits for its turn. Nothing has failed, and nothing is stopped.
 const Turn = "turn"
 
+// HostStops is the cause in the last report of a service that ends because its host shuts down, whatever its state.
+const HostStops = "host-stops"
+
 // Of a mirror that is held.
 const (
 	Removals = "removals" // too many files would go at once

@@ -1,0 +1,39 @@
+package mirrors
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+// When a host reboots, systemd stops its services before its agent. A wait that asked in between would fail for a service that returns
+// with the host. So the last report of such a service has the cause HostStops. The agent cannot find that out itself: without root it
+// reaches systemd only through D-Bus, which may have stopped already.
+
+// shutdownWait limits the question to systemd, and then the time for the last report. The agent may hold the one before for reportHeld.
+const shutdownWait = 2 * reportHeld
+
+// isShuttingDown reports whether systemd runs this process, and is shutting the host down.
+func isShuttingDown(ctx context.Context) bool {
+	if os.Getenv("INVOCATION_ID") == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownWait)
+	defer cancel()
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // every state but "running" comes with an exit code
+	return strings.TrimSpace(string(state)) == "stopping"
+}
+
+// reportShutdown gives Report the time to say that the host stops, if it does. Ended is closed when Report has returned.
+func (one *Mirror) reportShutdown(ctx context.Context, ended <-chan struct{}) {
+	if ctx.Err() == nil || endedOnPurpose(ctx) || !isShuttingDown(ctx) {
+		return
+	}
+	one.hostStops.Store(true)
+	select {
+	case <-ended:
+	case <-time.After(shutdownWait):
+	}
+}
