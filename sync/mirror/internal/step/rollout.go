@@ -51,12 +51,28 @@ func (s *Stepper) verify(ctx context.Context, paths []string) error {
 	}
 	_, next := s.versions()
 	for _, path := range paths {
-		taken := s.o.Composer != nil || s.o.Takes(s.relative(path)) // else it is never desired, and to start again would not help
-		if taken && now[path] != next(path) {
+		if s.isOutdated(path, now, next) {
 			return ErrStartAgain
 		}
 	}
 	return nil
+}
+
+// isOutdated reports whether a new session would desire something else at a path, given what the source shows now.
+func (s *Stepper) isOutdated(path string, now Values, next func(path string) record.Version) bool {
+	if s.o.Composer == nil {
+		return s.o.Takes(s.relative(path)) && now[path] != next(path) // a path that is left out is never desired
+	}
+	if _, read := now.Get(path); read {
+		return now[path] != next(path)
+	}
+	// Either only the last good text reads the path, or the desired text is not the present one any more.
+	for other, v := range now.Shown() {
+		if v != next(other) {
+			return true
+		}
+	}
+	return false
 }
 
 // present asks the source what it shows now.
