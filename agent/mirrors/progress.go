@@ -126,9 +126,17 @@ func notFollowing(why string) fileState {
 func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, mirrored bool) {
 	used, text, mirrored := one.template.Uses(path)
 	s, _ = one.Progress(one.template.Path())
-	s.Unmanaged = false                              // its file is not that of the value
-	if len(s.MadeOf) > 0 && s.MadeOf[path] == used { // the file has this value, whatever becomes of a later text
+	s.Unmanaged = false // its file is not that of the value
+	switch {
+	case s.MadeOf == nil: // the journal has no values unless the mirror can hold changes back
+		s.SameText = !one.template.Altered(path)
+	case s.MadeOf[path] == used: // the file has this value, whatever becomes of a later text
 		text, s = s.Version, one.WithVerdictOn(path, s)
+	default:
+		s.SameText = true
+	}
+	if s.SameText { // the file works, but no command has seen the value
+		s.Verdict.Tests = 0
 	}
 	s.Missing = s.Missing || s.Version != text || text.IsZero()
 	behind := used.Compare(v) < 0

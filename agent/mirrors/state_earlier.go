@@ -30,6 +30,13 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 	if revision >= reportRevision {
 		return
 	}
+	for _, a := range r.GetAnswers() {
+		a.SameText = false
+	}
+	if revision == 7 {
+		r.Revision = revision
+		return
+	}
 	r.Mirror.RestartLock, r.Mirror.LockWait = "", ""
 	if r.GetState() != nil {
 		r.State.LacksLock, r.State.LockOnly = false, false

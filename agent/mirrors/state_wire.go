@@ -17,7 +17,7 @@ import (
 )
 
 // reportRevision is that of the reports in this file, see apiv1.ReportMirrorResponse. state_earlier.go converts the others.
-const reportRevision = 7
+const reportRevision = 8
 
 // message returns the state as a report.
 func (s *state) message() *apiv1.ReportMirrorRequest {
@@ -84,7 +84,7 @@ func (f *fileState) message(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 	a.FileVersion, a.Missing, a.Trial, a.Due = versionText(f.Version), f.Missing, f.Trial, f.Due
 	a.Fault, a.FaultVersion, a.FaultKind = f.Fault, versionText(f.FaultOf), uint32(f.Kind)
 	a.Verdict, a.Next, a.Aside = verdictMessage(f.Verdict, now), verdictMessage(f.Next, now), f.Aside
-	a.Unmanaged = f.Unmanaged
+	a.Unmanaged, a.SameText = f.Unmanaged, f.SameText
 	return a
 }
 
@@ -99,7 +99,7 @@ func fileStateOf(a *apiv1.MirrorAnswer, with *state, now time.Time) fileState {
 		Version: version, Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(), Unmanaged: a.GetUnmanaged(),
 		Unchecked: with.faults[alarmcode.MirrorUnchecked] != "",
 		Fault:     a.GetFault(), FaultOf: faultOf, Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
-		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now), Aside: a.GetAside(),
+		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now), Aside: a.GetAside(), SameText: a.GetSameText(),
 	}}
 }
 

@@ -33,10 +33,10 @@ func TestUnmanagedFileFailsOnlyTheWaitForItsRemoval(t *testing.T) {
 func TestEarlierAgentIsNotToldOfUnmanagedFiles(t *testing.T) {
 	t.Parallel()
 	for revision := range uint32(reportRevision + 1) {
-		answer := &apiv1.MirrorAnswer{Unmanaged: true}
+		answer := &apiv1.MirrorAnswer{Unmanaged: true, SameText: true}
 		status := &apiv1.Mirror{ProbeFails: true}
 		forEarlierAgent(&apiv1.ReportMirrorRequest{Mirror: status, Answers: []*apiv1.MirrorAnswer{answer}}, revision, progress.LastTry{})
-		if answer.GetUnmanaged() != (revision >= 5) || status.GetProbeFails() != (revision >= 6) {
+		if answer.GetUnmanaged() != (revision >= 5) || status.GetProbeFails() != (revision >= 6) || answer.GetSameText() != (revision >= 8) {
 			t.Errorf("revision %d: %v, %v", revision, answer, status)
 		}
 	}

@@ -2,8 +2,10 @@ package mirrors
 
 import (
 	"context"
+	"maps"
 	"slices"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -11,7 +13,7 @@ import (
 )
 
 // A rollout needs a canary for each way in which its files are used. So it asks every host which of them its mirrors and templates use,
-// and how they try a change.
+// and how they try a change. A host that the rollout has reached also says whether its templates have really run the change.
 
 // askUses asks a host, which may be this one, how it uses some paths. The result is nil if its release does not say.
 func (s *Set) askUses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error) {
@@ -45,6 +47,11 @@ func (s *Set) uses(paths []string, mayRead func(path string) bool) (*apiv1.FileU
 	if err != nil {
 		return nil, err
 	}
+	rolled, err := rolledOutAt(s.o.Store, stored)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(stored, rolled)
 	var of []progress.PathVersion
 	var places []uint32 // of those in paths
 	for i, path := range paths {
@@ -63,7 +70,7 @@ func (s *Set) uses(paths []string, mayRead func(path string) bool) (*apiv1.FileU
 	}
 	all := &apiv1.FileUses{}
 	for i := range mirrors {
-		all.List = append(all.List, mirrors[i].usesOf(of, places)...)
+		all.List = append(all.List, mirrors[i].usesOf(of, places, rolled)...)
 	}
 	return all, nil
 }
@@ -86,24 +93,28 @@ func (s *services) users(of []progress.PathVersion) (all []state) {
 	return all
 }
 
-// usesOf returns the uses of a mirror whose files are those of some paths. It has two if its commands cover only some of them.
-func (s *state) usesOf(of []progress.PathVersion, places []uint32) (uses []*apiv1.FileUse) {
+// usesOf returns the uses of a mirror whose files are those of some paths. It has several if its commands cover only some of them,
+// or if only some have altered its text. Rolled has the paths at which this host shows a rollout.
+func (s *state) usesOf(of []progress.PathVersion, places []uint32, rolled map[string]storedState) (uses []*apiv1.FileUse) {
 	mode := s.status.GetMode()
 	if mode == string(mirror.ModePush) { // its files do not follow the store
 		return nil
 	}
 	for i, p := range of {
-		if !s.files[i].mirrored {
+		f := &s.files[i]
+		if !f.mirrored {
 			continue
 		}
 		tests := s.triesWith
 		if !record.AnyCovers(s.commands, p.Path) {
 			tests &^= testsCommand
 		}
-		at := slices.IndexFunc(uses, func(u *apiv1.FileUse) bool { return u.GetTests() == tests })
+		_, reached := rolled[p.Path]
+		same := reached && mode == api.ModeTemplate && (f.SameText || f.Missing || f.Version != p.Version)
+		at := slices.IndexFunc(uses, func(u *apiv1.FileUse) bool { return u.GetTests() == tests && u.GetSameText() == same })
 		if at < 0 {
 			at = len(uses)
-			uses = append(uses, &apiv1.FileUse{Tests: tests, Template: s.template, Rollouts: s.status.GetRollouts()})
+			uses = append(uses, &apiv1.FileUse{Tests: tests, Template: s.template, Rollouts: s.status.GetRollouts(), SameText: same})
 		}
 		uses[at].Paths = append(uses[at].Paths, places[i])
 	}

@@ -30,6 +30,7 @@ func awaitedOf(store staging.Store, change []mirror.Planned, stepped bool) (of [
 		if err != nil {
 			return nil, err
 		}
+		current := versionInFiles(view, p.Path) == p.Version // else the mirror has yet to see the rollout, and may hold what that repairs
 		if p.Version.IsZero() {
 			p.Version = shown // of the delete
 		}
@@ -41,13 +42,19 @@ func awaitedOf(store staging.Store, change []mirror.Planned, stepped bool) (of [
 		if err != nil {
 			return nil, err
 		}
-		lookedAfter := byRollout && stepped
+		lookedAfter := byRollout && stepped && current
 		if !lookedAfter && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
 			of = append(of, p)
 		}
 	}
 	sortNewestFirst(of)
 	return of, nil
+}
+
+// versionInFiles returns the version that the files of this host are to have at a path, which may be that of a rollout; zero: none.
+func versionInFiles(view *staging.View, path string) record.Version {
+	item, _ := view.Get(path, false) // a value that cannot be read makes no file
+	return item.Version
 }
 
 // skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
@@ -142,6 +149,24 @@ func storedAt(store staging.Store, paths []string) (map[string]storedState, erro
 		states[path] = storedState{shown, !visible}
 	}
 	return states, nil
+}
+
+// rolledOutAt returns what a rollout shows to the files of this host, where that differs from some states of the store. A removal has no version.
+func rolledOutAt(store staging.Store, stored map[string]storedState) (map[string]storedState, error) {
+	snap, err := store.Files().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	rolled := map[string]storedState{}
+	for path, now := range stored {
+		v := versionInFiles(snap.(*staging.View), path)
+		bothAbsent := v.IsZero() && now.deleted
+		if v != now.version && !bothAbsent {
+			rolled[path] = storedState{v, v.IsZero()}
+		}
+	}
+	return rolled, nil
 }
 
 // deletesOf returns the paths whose version is a delete that the store shows. A template cannot tell that from a value that has yet to come.

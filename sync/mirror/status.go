@@ -362,6 +362,8 @@ type Progress struct {
 	Aside bool
 	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known. Nobody may change it.
 	MadeOf map[string]record.Version
+	// SameText reports, for a value of a Composer, that the file has got no other text by it. See Mirror.WithVerdictOn.
+	SameText bool
 }
 
 // pathFault says why a path is not as wanted, and in which version.

@@ -76,6 +76,7 @@ func (m *Mirror) WithVerdictOn(path string, p Progress) Progress {
 	if proves && !edited {
 		p.Verdict, p.Trial = own, false
 	}
+	p.SameText = j.KeptText(path)
 	return p
 }
 

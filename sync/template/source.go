@@ -92,6 +92,8 @@ type Source struct {
 	composed *rendering // of earlier values, see Compose
 	memory   memory     // of the last text
 	accepted bool       // it may go, whatever the reason
+
+	altered map[string]bool // see Altered; it needs mu, too
 }
 
 // Path returns the file that is rendered.
@@ -237,6 +239,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if !maps.Equal(next.held, s.last.held) {
 		s.fails.Notify()
 	}
+	s.noteAltered(next)
 	s.last = next
 	return next, nil
 }

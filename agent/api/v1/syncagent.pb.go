@@ -2425,7 +2425,9 @@ type FileUse struct {
 	Tests    uint32 `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
 	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
 	// Its files take the steps of rollouts.
-	Rollouts      bool `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
+	Rollouts bool `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// A rollout has reached the host, but is not known to have changed the text of this template by these paths. Its success proves nothing.
+	SameText      bool `protobuf:"varint,5,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2484,6 +2486,13 @@ func (x *FileUse) GetTemplate() string {
 func (x *FileUse) GetRollouts() bool {
 	if x != nil {
 		return x.Rollouts
+	}
+	return false
+}
+
+func (x *FileUse) GetSameText() bool {
+	if x != nil {
+		return x.SameText
 	}
 	return false
 }
@@ -12924,6 +12933,8 @@ type MirrorAnswer struct {
 	FaultKind uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
 	// Revision 5: there is a file although file_version is empty, and the mirror leaves it there.
 	Unmanaged bool `protobuf:"varint,14,opt,name=unmanaged,proto3" json:"unmanaged,omitempty"`
+	// Revision 8: the value is not known to have changed the text of the template.
+	SameText bool `protobuf:"varint,15,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
 	// The value is not live, and is tried without the stopped change.
 	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -13054,6 +13065,13 @@ func (x *MirrorAnswer) GetFaultKind() uint32 {
 func (x *MirrorAnswer) GetUnmanaged() bool {
 	if x != nil {
 		return x.Unmanaged
+	}
+	return false
+}
+
+func (x *MirrorAnswer) GetSameText() bool {
+	if x != nil {
+		return x.SameText
 	}
 	return false
 }
@@ -13831,12 +13849,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
 	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"5\n" +
 	"\bFileUses\x12)\n" +
-	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"m\n" +
+	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\x8a\x01\n" +
 	"\aFileUse\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\rR\x05paths\x12\x14\n" +
 	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
 	"\btemplate\x18\x03 \x01(\tR\btemplate\x12\x1a\n" +
-	"\brollouts\x18\x04 \x01(\bR\brollouts\"\xd1\x02\n" +
+	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x1b\n" +
+	"\tsame_text\x18\x05 \x01(\bR\bsameText\"\xd1\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
@@ -14745,7 +14764,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xcb\x03\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xe8\x03\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -14762,7 +14781,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04next\x18\f \x01(\v2\x15.syncagent.v1.VerdictR\x04next\x12\x1d\n" +
 	"\n" +
 	"fault_kind\x18\r \x01(\rR\tfaultKind\x12\x1c\n" +
-	"\tunmanaged\x18\x0e \x01(\bR\tunmanaged\x12\x14\n" +
+	"\tunmanaged\x18\x0e \x01(\bR\tunmanaged\x12\x1b\n" +
+	"\tsame_text\x18\x0f \x01(\bR\bsameText\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +

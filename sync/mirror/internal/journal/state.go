@@ -85,7 +85,9 @@ func (l *state) apply(n Record) error {
 		l.dirs[d] = true
 	}
 	for _, f := range n.Base {
-		l.changes.moveValues(f.Path, changedValues(l.base[f.Path].MadeOf, f.MadeOf))
+		values := changedValues(l.base[f.Path].MadeOf, f.MadeOf)
+		l.changes.moveValues(f.Path, values)
+		l.changes.noteText(values, l.base[f.Path], bases[f.Path])
 		l.base[f.Path] = bases[f.Path]
 	}
 	for _, d := range n.Due {
@@ -155,6 +157,7 @@ func (l *state) conclude(o Outcome) {
 		alters = alters || f.Temp != "" || b.Hash != l.base[f.Path].Hash
 		if b.MadeOf != "" {
 			composed, values = f.Path, changedValues(l.base[f.Path].MadeOf, b.MadeOf)
+			l.changes.noteText(values, l.base[f.Path], b)
 		}
 		l.changing(f.Path)
 		l.base[f.Path] = b
@@ -220,6 +223,9 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 		add(Record{Made: []string{d}})
 	}
 	for p, b := range l.base {
+		if b.MadeOf != "" && len(l.changes.sameText) > 0 {
+			add(Record{Base: []File{NewFile(p, "", l.changes.beforeSameText(b))}})
+		}
 		n := Record{Base: []File{NewFile(p, "", b)}}
 		if b.Held {
 			n.Held = []string{p}

@@ -43,3 +43,31 @@ func TestG14_ValueKeepsTheVerdictOfItsOwnChange(t *testing.T) {
 	}
 	_ = j.Close()
 }
+
+func TestG14_ValueThatKeepsTheTextIsNoted(t *testing.T) {
+	t.Parallel()
+	first, second := wrote("file", 1), wrote("file", 2)
+	first.Staged[0].MadeOf = `{"/ran":"1","/ignored":"1","/later":"1"}`
+	same := first.Staged[0]
+	same.MadeOf = `{"/ran":"1","/ignored":"2","/later":"2"}`
+	second.Staged[0].MadeOf = `{"/ran":"1","/ignored":"2","/later":"3"}`
+	path := filepath.Join(t.TempDir(), "j")
+	j := openTestJournal(t, path)
+	for _, n := range []Record{first, {End: &StepEnd{}}, {Base: []File{same}}, second, ended(progress.TestProbe)} {
+		if err := j.Append(n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, after := range []string{"the last line", "a rewriting"} {
+		for _, value := range []string{"/ran", "/ignored", "/later"} {
+			if got := j.KeptText(value); got != (value == "/ignored") {
+				t.Errorf("%s after %s: %t", value, after, got)
+			}
+		}
+		if j.rewrite() != nil || j.Close() != nil {
+			t.Fatal("it cannot be written")
+		}
+		j = openTestJournal(t, path)
+	}
+	_ = j.Close()
+}

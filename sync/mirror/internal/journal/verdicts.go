@@ -65,6 +65,8 @@ type changes struct {
 	of      map[string]*change
 	open    *change        // of the step that is under way; nil: none
 	inPlace progress.Tests // that the files as they are have passed
+
+	sameText layout.Set // the values of a composed file whose last change has left its text as it was
 }
 
 func (all *changes) add(c *change) *change {
