@@ -1,17 +1,20 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/wave"
 )
 
-// The success of a balancer proves nothing for the web servers. So a numbered first step gets a canary for each set of hosts (sets.go),
-// and does not end before a host of each set has passed.
+// The success of a balancer proves nothing for the web servers. So if the first step is a number, no later step reaches two hosts of a
+// set (sets.go) before one host has run the change for that set. Such canaries go before their step, one at a time, so that a change which
+// is bad for all stops at one host. If the first step is a name, the steps only get a warning.
 //
-// A set can also turn up later: its hosts were off or failing, or its only canary was of an earlier release, which does not say what it
-// has run. A later numbered step that would reach two of its hosts then waits for a round with a canary. Named steps only get a warning.
+// A move counts its hosts as canaries by their settings, since the rollout may change their templates. The next move takes that back
+// where a text has stayed the same.
 //
 // This file does no I/O.
 
@@ -29,10 +32,37 @@ type coverage struct {
 
 // move is what a driver does next.
 type move struct {
-	more  []Host   // that it reaches
-	early bool     // they are canaries that go before the step
-	notes []string // why it has them
+	more  []Host // that it reaches
+	tries []set  // the open sets for which its only host goes before the step; empty: it is the step
 	coverage
+}
+
+func (m move) early() bool { return len(m.tries) > 0 }
+
+// proven returns Covered without the hosts whose templates read a path with which the canaries of a set have run nothing.
+func (c coverage) proven(hosts []Host, all users) []string {
+	passed := map[string]bool{}
+	for _, h := range hosts {
+		passed[h.ID] = h.Done && (all[h.ID] == nil || all[h.ID].why == "")
+	}
+	doubted := map[string]bool{} // by path
+	inDoubt := func(u use) bool {
+		if !u.role.Tests.Has(progress.TestTemplate) {
+			return false
+		}
+		if _, judged := doubted[u.path]; !judged {
+			ran := func(id string) bool { return passed[id] && !all[id].keepsText(u.path) }
+			doubted[u.path] = slices.ContainsFunc(c.Canaries, func(ids []string) bool { return !slices.ContainsFunc(ids, ran) })
+		}
+		return doubted[u.path]
+	}
+	anyKept := slices.ContainsFunc(slices.Concat(c.Canaries...), func(id string) bool {
+		return all[id] != nil && slices.ContainsFunc(all[id].uses, func(u use) bool { return u.sameText })
+	})
+	return slices.DeleteFunc(slices.Clone(c.Covered), func(id string) bool {
+		u := cmp.Or(all[id], &user{})
+		return (anyKept && u.why != "") || slices.ContainsFunc(u.uses, inDoubt) // a host that does not answer may read any path
+	})
 }
 
 // needsSets reports whether the next step may give a file to hosts for which nobody has tried it.
@@ -42,43 +72,63 @@ func (s *Status) needsSets(more []Host) bool {
 
 // openSets returns the sets that have no canary yet, without the hosts that have been reached.
 func (s *Status) openSets(sets []set) (open []set) {
-	reached := func(h Host) bool { return slices.Contains(s.Hosts, h.ID) }
-	passed := func(h Host) bool { return reached(h) && h.Done }
-	uncovered := func(h Host) bool { return !reached(h) && !slices.Contains(s.coverage.Covered, h.ID) }
-	left := func(hosts []Host) []Host { return slices.DeleteFunc(slices.Clone(hosts), reached) }
+	reached, covered := map[string]bool{}, map[string]bool{}
+	for _, id := range s.Hosts {
+		reached[id] = true
+	}
+	for _, id := range s.coverage.Covered {
+		covered[id] = true
+	}
+	passed := func(h Host) bool { return reached[h.ID] && h.Done }
+	settled := func(h Host) bool { return reached[h.ID] || covered[h.ID] }
+	left := func(hosts []Host) []Host {
+		return slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return reached[h.ID] })
+	}
 	for _, one := range sets {
-		if !slices.ContainsFunc(one.provers, passed) && slices.ContainsFunc(one.members, uncovered) {
-			open = append(open, set{path: one.path, members: left(one.members), provers: left(one.provers), presumed: left(one.presumed)})
+		if one.mixed { // a canary with a new template, and the last host of its set, only seem to be like no other
+			one.members = slices.DeleteFunc(slices.Clone(one.members), settled)
+			one.provers = one.members
+		}
+		needed := slices.ContainsFunc(one.members, func(h Host) bool { return !settled(h) })
+		if needed && !slices.ContainsFunc(one.provers, passed) {
+			one.members, one.provers, one.presumed = left(one.members), left(one.provers), left(one.presumed)
+			open = append(open, one)
 		}
 	}
 	return open
 }
 
+// withoutCanaries returns the move of a step whose hosts are all covered.
+func (s *Status) withoutCanaries(more []Host) move {
+	reached := idsOf(more)
+	covered := slices.DeleteFunc(slices.Clone(s.coverage.Covered), func(id string) bool { return slices.Contains(reached, id) })
+	return move{more: more, coverage: coverage{Covered: covered}}
+}
+
 // withCanaries returns the next move, given the hosts that the next step adds by itself.
 func (s *Status) withCanaries(hosts, more []Host, open []set) move {
 	m := move{more: more}
-	var lacking []set
-	for _, one := range open {
-		switch {
-		case !isNumbered(s.Steps[0]) || !isNumbered(s.Steps[s.Begun]):
-		case s.Begun == 0 && len(one.canariesIn(more)) == 0, s.Begun > 0 && len(among(one.members, more)) > 1:
-			lacking = append(lacking, one)
-		}
+	lacking := slices.DeleteFunc(slices.Clone(open), func(one set) bool { return len(among(one.members, more)) < 2 })
+	if s.Begun > 0 && isNumbered(s.Steps[0]) && len(lacking) > 0 {
+		canary := bestCanary(more, lacking)
+		m.more = []Host{canary}
+		m.tries = slices.DeleteFunc(slices.Clone(open), func(one set) bool { return !slices.Contains(one.provers, canary) })
 	}
-	added := fewest(lacking)
-	for _, h := range added {
-		one := lacking[slices.IndexFunc(lacking, func(one set) bool { return slices.Contains(one.provers, h) })]
-		m.notes = append(m.notes, fmt.Sprintf("%s goes first too, because no other canary is known to test %s as these hosts do: %s", h.Name, one.path, someNames(one.members)))
-	}
-	if s.Begun > 0 && len(added) > 0 {
-		m.more, m.early = added, true
-	} else {
-		m.more = slices.Concat(more, added)
-	}
-	if m.early || s.Begun+1 < len(s.Steps) { // the last step opens nothing
+	if m.early() || s.Begun+1 < len(s.Steps) { // the last step opens nothing
 		m.coverage = s.coverageAfter(hosts, m.more, open)
 	}
 	return m
+}
+
+// bestCanary returns the first host of a step among those that can prove the most sets.
+func bestCanary(step []Host, sets []set) Host {
+	serves := map[string]int{}
+	for _, one := range sets {
+		for _, h := range one.provers {
+			serves[h.ID]++
+		}
+	}
+	return slices.MaxFunc(step, func(a, b Host) int { return cmp.Compare(serves[a.ID], serves[b.ID]) })
 }
 
 // canariesIn returns the hosts of a step whose success counts for the set, or else those whose success may count.
@@ -125,11 +175,14 @@ func (s *Status) warnings(hosts []Host, open []set) (warnings []string) {
 	for i := s.Begun; i < len(s.Steps); i++ {
 		more, _ := choose(s.Steps[i], hosts, reached) // the step reports that when it is taken
 		var left []set
+		var warned [][]Host
 		for _, one := range open {
 			hit := among(one.members, more)
 			chosen := !isNumbered(s.Steps[i]) && len(hit) < len(one.members)
 			switch {
+			case slices.ContainsFunc(warned, func(other []Host) bool { return slices.Equal(other, hit) }): // of another file
 			case len(hit) > 1 && !chosen:
+				warned = append(warned, hit)
 				warnings = append(warnings, fmt.Sprintf("step %d (%s) gives %s untested to %s; name one of them in an earlier step", i+1, s.Steps[i], one.path, someNames(hit)))
 			case len(one.canariesIn(more)) == 0:
 				left = append(left, one)

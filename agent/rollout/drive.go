@@ -40,6 +40,9 @@ type Steps struct {
 	without []string // see Without
 	named   string   // the hosts that Say has named as held up
 	warned  []string
+
+	tried []set           // the sets for which the last move has added a canary before its step; see provedNothing
+	off   map[string]bool // the hosts that do not answer, by ID; only while one canary after the other proves nothing
 }
 
 // Without returns the hosts on which the rollout has not seen its change work, with the reason. They were off, paused or failing, or have
@@ -145,25 +148,53 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
+	if !m.early() {
+		d.off = nil
+	}
 	return d.reach(ctx, s, m)
 }
 
 // plan returns the next move, given the hosts that the next step adds by itself.
 func (d *Steps) plan(ctx context.Context, s *Status, hosts, more []Host) (move, error) {
-	if !s.needsSets(more) {
-		reached := idsOf(more)
-		covered := slices.DeleteFunc(slices.Clone(s.coverage.Covered), func(id string) bool { return slices.Contains(reached, id) })
-		return move{more: more, coverage: coverage{Covered: covered}}, nil
+	if len(s.coverage.Canaries) == 0 && !s.needsSets(more) {
+		return s.withoutCanaries(more), nil
 	}
-	sets, err := d.findSets(ctx, s, hosts)
+	all, err := d.askUses(ctx, s)
 	if err != nil {
 		return move{}, err
 	}
-	open := s.openSets(sets)
+	s.coverage.Covered = s.coverage.proven(hosts, all)
+	if !s.needsSets(more) {
+		return s.withoutCanaries(more), nil
+	}
+	open, err := d.findOpenSets(ctx, s, hosts, all)
+	if err != nil {
+		return move{}, err
+	}
 	for _, warning := range s.warnings(hosts, open) {
 		d.warnOnce(warning)
 	}
 	return s.withCanaries(hosts, more, open), nil
+}
+
+// provedNothing reports whether the canary of the last move has kept its text for all sets that it was to try. Then the next host can
+// take its place without a hold. It asks only once for each move.
+func (d *Steps) provedNothing(ctx context.Context, s *Status) bool {
+	tried := d.tried
+	d.tried = nil
+	if len(tried) == 0 {
+		return false
+	}
+	all, err := d.askUses(ctx, s)
+	canary := all[s.Hosts[len(s.Hosts)-1]]
+	nothing := err == nil && !slices.ContainsFunc(tried, func(one set) bool { return !canary.keepsTextFor(one) })
+	d.off = map[string]bool{}
+	for _, h := range d.asked {
+		if nothing && !h.Known && h.Why != "" {
+			d.off[h.ID] = true
+		}
+	}
+	return nothing
 }
 
 func (d *Steps) warnOnce(warning string) {
@@ -182,7 +213,7 @@ func (d *Steps) warnOnce(warning string) {
 func (d *Steps) reach(ctx context.Context, s *Status, m move) error {
 	next := reachedValue{Reached{Hosts: slices.Concat(s.Hosts, idsOf(m.more)), Begun: s.Begun + 1}, m.coverage}
 	title := fmt.Sprintf("step %d of %d (%s)", next.Begun, len(s.Steps), s.Steps[s.Begun])
-	if m.early {
+	if m.early() {
 		next.Begun, title = s.Begun, fmt.Sprintf("before step %d", s.Begun+1)
 	}
 	v, err := d.Client.Put(ctx, ReachedPath(s.Prefix), toJSON(next), client.IfVersion(s.reached))
@@ -193,13 +224,15 @@ func (d *Steps) reach(ctx context.Context, s *Status, m move) error {
 		return err
 	}
 	s.Reached, s.coverage, s.reached = next.Reached, next.coverage, v
+	d.tried = m.tries
 	var names []string
 	for _, h := range m.more {
 		names = append(names, h.Name)
 	}
 	d.Say("%s: %s", title, cmp.Or(strings.Join(names, ", "), "no more hosts"))
-	for _, note := range m.notes {
-		d.Say("%s", note)
+	if m.early() {
+		one := m.tries[0]
+		d.Say("%s goes first, because no other host is known to have tested %s as these hosts do: %s", m.more[0].Name, one.path, someNames(one.members))
 	}
 	return nil
 }
@@ -225,6 +258,9 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 		names, waits, err := d.poll(ctx, s, time.Since(began) < readyWait)
 		if err != nil {
 			return err
+		}
+		if waits == "" && d.provedNothing(ctx, s) {
+			return nil
 		}
 		now := time.Now()
 		if waits == "" && d.Probe != nil {
@@ -256,7 +292,11 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 		if now.Sub(began) > s.Timeout {
 			return failure("the step took longer than %s: %s", s.Timeout, waits)
 		}
-		if !pause.For(ctx, askEvery) {
+		next := askEvery
+		if len(d.tried) > 0 && now.Sub(began) < readyWait { // many hosts may follow, one at a time
+			next = askEvery / 4
+		}
+		if !pause.For(ctx, next) {
 			return ctx.Err()
 		}
 	}
@@ -323,7 +363,7 @@ func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready boo
 
 // hosts returns the hosts that may read a prefix, and whether all that answer have all of it and are well.
 func (d *Steps) hosts(ctx context.Context, prefix string) (hosts []Host, ready bool, err error) {
-	answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: prefix})
+	answers, err := d.askWithout(ctx, &apiv1.RolloutRequest{Path: prefix}, d.off)
 	if err != nil {
 		return nil, false, err
 	}

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,140 +9,91 @@ import (
 	"syncagent/internal/progress"
 )
 
-// This file finds the sets of hosts that need a canary, and the fewest hosts that serve them all. It does no I/O.
-
-// maxSearch bounds the work of fewest, in comparisons of a host with a set.
-const maxSearch = 5_000_000
+// This file finds the sets of hosts that need a canary. It does no I/O.
 
 // A set is two or more hosts that use the same changed file in the same role. Its lists are in the order of the steps.
 type set struct {
 	path     string
+	role     progress.Role // zero: it is not known, or the set is mixed
+	mixed    bool          // its members are the hosts that are like no other
 	members  []Host
-	provers  []Host // whose success counts for the members, which are among them
+	provers  []Host // whose success counts for the members; a host whose text has stayed the same is none
 	presumed []Host // use the file under an earlier release, so their success may count
 }
 
-// hostRoles is a host with the roles in which it uses one file.
-type hostRoles struct {
+// hostUses is a host with its uses of one file.
+type hostUses struct {
 	Host
-	roles []progress.Role
+	uses []use
 }
 
-// setsOf returns the sets among the hosts that can take part. Of those that differ only in their file, it returns the first.
+// setsOf returns the sets among the hosts that can take part.
 func setsOf(hosts []Host, all users) (sets []set) {
-	byPath := map[string][]hostRoles{}
+	byPath := map[string][]hostUses{}
 	for _, h := range slices.SortedFunc(slices.Values(hosts), inOrder) {
 		if !h.Able || all[h.ID] == nil {
 			continue
 		}
-		roles := map[string][]progress.Role{}
+		uses := map[string][]use{}
 		for _, u := range all[h.ID].uses {
 			if u.stepped && !u.role.Idle() {
-				roles[u.path] = append(roles[u.path], u.role)
+				uses[u.path] = append(uses[u.path], u)
 			}
 		}
-		for path, own := range roles {
-			byPath[path] = append(byPath[path], hostRoles{h, own})
+		for path, own := range uses {
+			byPath[path] = append(byPath[path], hostUses{h, own})
 		}
 	}
-	seen := map[string]bool{}
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
-		for _, s := range setsAt(path, byPath[path]) {
-			if name := fmt.Sprint(idsOf(s.members), idsOf(s.provers), idsOf(s.presumed)); !seen[name] {
-				seen[name] = true
-				sets = append(sets, s)
-			}
-		}
+		sets = append(sets, setsAt(path, byPath[path])...)
 	}
 	return sets
 }
 
 // setsAt returns the sets of one file. A host whose role is not known is in one set with all others, since it may be like any of them.
-func setsAt(path string, hosts []hostRoles) (sets []set) {
-	with := func(matches func(progress.Role) bool) (some []Host) {
+// Hosts that are like no other still share the file, so they form a set together.
+func setsAt(path string, hosts []hostUses) (sets []set) {
+	with := func(matches func(use) bool) (some []Host) {
 		for _, h := range hosts {
-			if slices.ContainsFunc(h.roles, matches) {
+			if slices.ContainsFunc(h.uses, matches) {
 				some = append(some, h.Host)
 			}
 		}
 		return some
 	}
-	var roles []progress.Role
+	var roles, unique []progress.Role
 	for _, h := range hosts {
-		for _, role := range h.roles {
-			if !slices.Contains(roles, role) {
-				roles = append(roles, role)
+		for _, u := range h.uses {
+			if !slices.Contains(roles, u.role) {
+				roles = append(roles, u.role)
 			}
 		}
 	}
 	for _, role := range roles {
-		s := set{path: path, provers: with(func(r progress.Role) bool { return r.CountsFor(role) })}
-		s.members = s.provers
+		s := set{path: path, role: role, provers: with(func(u use) bool { return u.role.CountsFor(role) && !u.sameText })}
+		s.members = with(func(u use) bool { return u.role == role || !role.Known() })
 		if role.Known() {
-			s.members = with(func(r progress.Role) bool { return r == role })
-			s.presumed = with(func(r progress.Role) bool { return !r.Known() })
+			s.presumed = with(func(u use) bool { return !u.role.Known() })
 		}
 		if len(s.members) > 1 {
 			sets = append(sets, s)
+		} else {
+			unique = append(unique, role)
 		}
+	}
+	if rest := with(func(u use) bool { return slices.Contains(unique, u.role) }); len(rest) > 1 {
+		sets = append(sets, set{path: path, mixed: true, members: rest, provers: rest})
 	}
 	return sets
 }
 
-// fewest returns as few hosts as possible among which each set has a prover. Among equal choices the order of the steps decides. If
-// roles overlap in so many ways that the search gets too long, it returns the best choice so far.
-func fewest(sets []set) []Host {
-	s := search{serves: map[string][]bool{}}
-	var open []int
-	for i := range sets {
-		open = append(open, i)
-		for _, h := range sets[i].provers {
-			if s.serves[h.ID] == nil {
-				s.serves[h.ID] = make([]bool, len(sets))
-			}
-			s.serves[h.ID][i] = true
-		}
+// keepsTextFor reports whether a canary has run nothing for a set. The rollout may have changed the digest of its template, so only the
+// kinds of tests are compared.
+func (u *user) keepsTextFor(one set) bool {
+	ran := func(own use) bool {
+		return own.path == one.path && !own.sameText && !own.role.Idle() && own.role.Tests.Has(one.role.Tests)
 	}
-	s.extend(sets, open, nil)
-	slices.SortFunc(s.best, inOrder)
-	return s.best
-}
-
-// search is the state of fewest.
-type search struct {
-	serves map[string][]bool // by host and set: it is a prover
-	best   []Host            // nil: none yet
-	work   int
-}
-
-// extend tries to complete a choice. It branches on the open set with the fewest provers, and tries those first that leave the least.
-func (s *search) extend(sets []set, open []int, chosen []Host) {
-	if len(open) == 0 {
-		s.best = slices.Clone(chosen)
-		return
-	}
-	type option struct {
-		host Host
-		left []int
-	}
-	var options []option
-	narrowest := slices.MinFunc(open, func(a, b int) int { return cmp.Compare(len(sets[a].provers), len(sets[b].provers)) })
-	for _, h := range sets[narrowest].provers {
-		s.work += len(open)
-		left := slices.DeleteFunc(slices.Clone(open), func(i int) bool { return s.serves[h.ID][i] })
-		if !slices.ContainsFunc(options, func(o option) bool { return slices.Equal(o.left, left) }) {
-			options = append(options, option{h, left})
-		}
-	}
-	slices.SortStableFunc(options, func(a, b option) int { return cmp.Compare(len(a.left), len(b.left)) })
-	for _, o := range options {
-		if s.best != nil && (len(chosen)+1 >= len(s.best) || s.work > maxSearch) {
-			return
-		}
-		if s.best == nil || len(o.left) == 0 || len(chosen)+2 < len(s.best) {
-			s.extend(sets, o.left, append(chosen, o.host))
-		}
-	}
+	return u.keepsText(one.path) && !slices.ContainsFunc(u.uses, ran)
 }
 
 func idsOf(hosts []Host) (ids []string) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
@@ -31,6 +32,8 @@ type use struct {
 	path    string
 	role    progress.Role
 	stepped bool // it takes the steps of rollouts
+
+	sameText bool // the rollout has reached the host, and has left the text of this template as it was
 }
 
 // user is a host that may read a changed path.
@@ -39,6 +42,11 @@ type user struct {
 	said bool   // its uses are complete, and have their roles
 	why  string // it has not answered; empty: it has
 	uses []use
+}
+
+// keepsText reports whether the rollout has reached a template of the host with a path, and has not changed its text.
+func (u *user) keepsText(path string) bool {
+	return u != nil && slices.ContainsFunc(u.uses, func(one use) bool { return one.sameText && one.path == path })
 }
 
 // users has them by their IDs.
@@ -55,17 +63,19 @@ func (d *Steps) ask(ctx context.Context, request *apiv1.RolloutRequest) ([]*apiv
 	return r.Msg.GetHosts(), nil
 }
 
-// askWithout asks about a path, given the IDs of hosts that seem to be off. Those use up all the time that a question has, so it gets
+// askWithout is ask, given the IDs of hosts that seem to be off. Those use up all the time that a question has, so it gets
 // little at first, and the usual time only if another host needs that.
-func (d *Steps) askWithout(ctx context.Context, path string, off map[string]bool) ([]*apiv1.HostProgress, error) {
+func (d *Steps) askWithout(ctx context.Context, request *apiv1.RolloutRequest, off map[string]bool) ([]*apiv1.HostProgress, error) {
 	if len(off) > 0 {
-		answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: path, Timeout: durationpb.New(briefWait)})
+		brief := proto.CloneOf(request)
+		brief.Timeout = durationpb.New(briefWait)
+		answers, err := d.ask(ctx, brief)
 		late := func(h *apiv1.HostProgress) bool { return seemsOff(h) && !off[h.GetPeerId()] }
 		if err != nil || !slices.ContainsFunc(answers, late) {
 			return answers, err
 		}
 	}
-	return d.ask(ctx, &apiv1.RolloutRequest{Path: path})
+	return d.ask(ctx, request)
 }
 
 func seemsOff(h *apiv1.HostProgress) bool {
@@ -78,7 +88,7 @@ func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
 	for _, c := range s.Changes {
 		paths = append(paths, record.Join(s.Prefix, c.Path))
 	}
-	answers, err := d.ask(ctx, &apiv1.RolloutRequest{Path: record.RolloutDir(s.Prefix), UsesOf: paths})
+	answers, err := d.askWithout(ctx, &apiv1.RolloutRequest{Path: record.RolloutDir(s.Prefix), UsesOf: paths}, d.off)
 	if err != nil && api.CodeOf(err) != api.CodeBadRequest { // an earlier agent refuses fields that it does not know
 		return users{}, err
 	}
@@ -89,7 +99,7 @@ func (d *Steps) askUses(ctx context.Context, s *Status) (users, error) {
 			role := progress.Role{Tests: progress.Tests(m.GetTests()), Template: m.GetTemplate()}
 			for _, i := range m.GetPaths() {
 				if uint64(i) < uint64(len(paths)) {
-					u.uses = append(u.uses, use{path: paths[i], role: role, stepped: m.GetRollouts()})
+					u.uses = append(u.uses, use{path: paths[i], role: role, stepped: m.GetRollouts(), sameText: m.GetSameText()})
 				}
 			}
 		}
@@ -110,7 +120,7 @@ func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged
 			if staged && !c.Remove {
 				at = FilePath(s.Prefix, c.Path)
 			}
-			asking.Go(func() { answers[i], errs[i] = d.askWithout(ctx, at, off) })
+			asking.Go(func() { answers[i], errs[i] = d.askWithout(ctx, &apiv1.RolloutRequest{Path: at}, off) })
 		}
 		asking.Wait()
 		err := cmp.Or(slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, client.ErrNotFound) })...)
@@ -136,12 +146,8 @@ func (d *Steps) eachSilentUser(ctx context.Context, s *Status, all users, staged
 	return nil
 }
 
-// findSets returns the sets among the hosts that can take part.
-func (d *Steps) findSets(ctx context.Context, s *Status, hosts []Host) ([]set, error) {
-	all, err := d.askUses(ctx, s)
-	if err != nil {
-		return nil, err
-	}
+// findOpenSets returns the sets that have no canary yet, given the answer of askUses.
+func (d *Steps) findOpenSets(ctx context.Context, s *Status, hosts []Host, all users) (open []set, err error) {
 	if slices.ContainsFunc(hosts, func(h Host) bool { return h.Able && (all[h.ID] == nil || !all[h.ID].said) }) {
 		err = d.eachSilentUser(ctx, s, all, true, func(u *user, path string, h *apiv1.HostProgress) {
 			if h.GetStage() > apiv1.Stage_STAGE_UNSPECIFIED {
@@ -149,7 +155,7 @@ func (d *Steps) findSets(ctx context.Context, s *Status, hosts []Host) ([]set, e
 			}
 		})
 	}
-	return setsOf(hosts, all), err
+	return s.openSets(setsOf(hosts, all)), err
 }
 
 // findBystanders returns the hosts on which the rollout has not seen all of its change work, with the reason, after its last write.

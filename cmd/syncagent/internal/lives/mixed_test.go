@@ -52,26 +52,26 @@ var mixedFleets = []struct {
 	},
 	{
 		name: "two roles", members: twoRoles(), files: "lb web", bad: "web", steps: "1,3,all",
-		reaches: "lb1 web1 | web2 | web3", loads: loads{1, 1}, before: loads{2, 1},
+		reaches: "lb1 | web1 | web2 | web3", loads: loads{1, 1}, before: loads{2, 1},
 	},
 	{
 		name: "a removal", members: twoRoles(), files: "lb web", missing: "web",
-		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+		reaches: "lb1 | web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
 	},
 	{
 		name:    "hosts that only keep a copy",
 		members: slices.Concat(alike("archive", 2, keeper{part: "web", idle: true}), alike("web", 2, webConf)), files: "web", bad: "web",
-		reaches: "archive1 web1 | archive2 web2", loads: loads{1, 1}, before: loads{2, 1},
+		reaches: "archive1 | web1 | archive2 web2", loads: loads{1, 1}, before: loads{2, 1},
 	},
 	{
 		name: "mirrors beside two templates", files: "web", bad: "web",
 		members: slices.Concat(alike("app", 1, webConf), alike("db", 2, keeper{part: "web", template: "db"}), alike("lb", 2, keeper{part: "web", template: "lb"})),
-		reaches: "app1 db1 lb1 | db2 lb2", loads: loads{3, 3}, before: loads{1, 1},
+		reaches: "app1 | db1 | lb1 | db2 lb2", loads: loads{1, 3}, before: loads{1, 1},
 	},
 	{
 		name: "some hosts have a probe", files: "web", bad: "web",
 		members: slices.Concat(alike("app", 2, webConf), alike("web", 2, keeper{part: "web", more: "probe: 'true', "})),
-		reaches: "app1 web1 | app2 web2", loads: loads{2, 2}, before: loads{1, 1},
+		reaches: "app1 | web1 | app2 web2", loads: loads{1, 2}, before: loads{1, 1},
 	},
 	{
 		name: "per-host files", members: alike("web", 3, ownConf), steps: "1,2,all",
@@ -81,7 +81,7 @@ var mixedFleets = []struct {
 	{
 		name: "roles with per-host files", members: slices.Concat(alike("lb", 2, lbConf, ownConf), alike("web", 2, webConf, ownConf)),
 		files: "lb web hosts/lb1 hosts/lb2 hosts/web1 hosts/web2", bad: "web",
-		reaches: "lb1 web1 | lb2 web2", loads: loads{1, 1}, before: loads{2, 1},
+		reaches: "lb1 | web1 | lb2 web2", loads: loads{1, 1}, before: loads{2, 1},
 	},
 	{
 		name: "mode both", files: "web", bad: "web",
@@ -95,7 +95,7 @@ var mixedFleets = []struct {
 	},
 	{
 		name: "an earlier release", members: each(twoRoles(), asEarlier), files: "lb web", missing: "web",
-		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+		reaches: "lb1 | web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
 	},
 	{
 		name: "an earlier release that only keeps a copy", files: "web", bad: "web",
@@ -104,7 +104,7 @@ var mixedFleets = []struct {
 	},
 	{
 		name: "the command's agent is of an earlier release", members: twoRoles(), files: "lb web", bad: "web", earlierAgent: true,
-		reaches: "lb1 web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
+		reaches: "lb1 | web1 | web2 web3", loads: loads{1, 1}, before: loads{3, 1},
 	},
 }
 
@@ -176,7 +176,7 @@ func TestG13_CanaryThatDiesOpensNothing(t *testing.T) {
 		f.members["web1"].stop()
 		time.Sleep(30 * time.Second)
 		interrupt()
-		if r := <-first; stepsOf(r) != "lb1 web1" || !strings.Contains(r.stderr, "web1 does not answer") {
+		if r := <-first; stepsOf(r) != "lb1 | web1" || !strings.Contains(r.stderr, "web1 does not answer") {
 			f.t.Error(r)
 		}
 		time.Sleep(5 * time.Second)
@@ -196,7 +196,7 @@ func TestG13_HostThatIsSlowToStore(t *testing.T) {
 	}{
 		{name: "heartbeats do not restart the hold", host: "web1", hold: "1m", answers: 1},
 		{name: "a step without a hold waits for it", host: "web2", hold: "0s", answers: 1},
-		{name: "the last line names one that never had its step", host: "web2", hold: "0s", writes: 2, answers: 1000, unseen: "web2"},
+		{name: "the last line names one that never had its step", host: "web2", hold: "0s", writes: 3, answers: 1000, unseen: "web2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			withMixedFleet(t, slices.Concat(alike("lb", 1, lbConf), alike("web", 2, webConf)), "lb web", func(f *mixedFleet) {
@@ -209,7 +209,7 @@ func TestG13_HostThatIsSlowToStore(t *testing.T) {
 					return c.answers
 				})
 				r := <-f.depot.begin(way, append(rollOut(f.release("", ""), ""), "--hold", c.hold, "--step-timeout", "3m")...)
-				if r.code != cli.ExitOK || stepsOf(r) != "lb1 web1 | web2" {
+				if r.code != cli.ExitOK || stepsOf(r) != "lb1 | web1 | web2" {
 					f.t.Error(r)
 				}
 				f.wantUnseen(r, c.unseen)
@@ -228,7 +228,7 @@ func TestG13_ManyFilesWithEarlierHostsAndOneOff(t *testing.T) {
 		f.members["web3"].stop()
 		began := time.Now()
 		r := f.depot.run(append(rollOut(f.release("", ""), ""), "--hold", "0s")...)
-		if took := time.Since(began); stepsOf(r) != "lb1 web1 | web2" || took > time.Minute { // 41 s, or 77 s with that delay
+		if took := time.Since(began); stepsOf(r) != "lb1 | web1 | web2" || took > time.Minute { // 41 s, or 77 s with that delay
 			f.t.Errorf("after %s: %v", took, r)
 		}
 		f.wantUnseen(r, "web3")
