@@ -82,7 +82,7 @@ type waveGate struct {
 	last   decision      // about that change
 	news   news          // about that change, or about the last one if none waits
 	lock   lockState     // of the mirror
-	called bool          // by its guide, since the last look began
+	called bool          // by its guide or by the host that stopped it, since the last look began
 	looked chan struct{} // closed when the look that runs has ended; nil: none runs
 	mirror state         // the last one; for a second gate without a verdict
 }
@@ -147,7 +147,12 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		d, looked := g.decide(now.waiting)
 		dAside, lookedAside := g.decideAside(aside)
 		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
+		var mayWork <-chan time.Time // no signal tells of a pass, and the hosts that this mirror has stopped wait to hear of it
+		if g.memory.get(g.dir).Announced != nil {
+			mayWork = time.After(time.Second)
+		}
 		select {
+		case <-mayWork:
 		case <-lockChanged:
 		case <-one.Waits():
 		case <-fails:

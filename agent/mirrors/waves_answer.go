@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -104,6 +105,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
 	if q.GetStopped() || q.GetWorks() {
 		s.waves.memory.noteStop(stop{Host: s.waves.place(asker), Steps: q.GetWaves(), Tests: q.GetTests(), Change: savedChangeOf(change)}, q.GetStopped())
+		if q.GetWorks() {
+			s.wakeHeld(s.waves.place(asker))
+		}
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
 	asked := inquiry{change: change, tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
@@ -175,10 +179,37 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	if len(parts) == 0 {
 		return own, nil
 	}
+	parts, err := s.withSuccessors(parts, others)
+	if err != nil {
+		return own, err
+	}
 	other, refuser, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
 	if refuser != nil {
 		s.waves.memory.noteRefusedParts(refuser, change)
 	}
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
 	return withOtherParts(own, other.Answer), err
+}
+
+// withSuccessors replaces the parts of a write by the versions that the store shows now. The gates know only what they have let through,
+// and a rollout or a confirmation replaces that without a turn. A mirror that does not run still answers for the version that it had.
+func (s *Set) withSuccessors(parts []mirror.Planned, mirrors []state) ([]mirror.Planned, error) {
+	stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range mirrors {
+		if !m.runs() {
+			for path := range m.gate.versions() {
+				delete(stored, path)
+			}
+		}
+	}
+	for i, p := range parts {
+		if now, follows := stored[p.Path]; follows {
+			parts[i].Version = now.version
+		}
+	}
+	sortNewestFirst(parts)
+	return parts, nil
 }

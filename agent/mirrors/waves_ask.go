@@ -80,6 +80,10 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 			break
 		}
 	}
+	if len(readable) < len(change) {
+		_, hidden := among(change, versionsOf(readable))
+		all.Obstacle = blockerFor(all.Obstacle, readable, hidden)
+	}
 	all.News = newsFrom(all.news, readable)
 	return all, nil
 }

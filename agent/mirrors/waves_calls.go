@@ -84,22 +84,32 @@ func (n *waveNetwork) call(hosts []record.PublicKey, topic []byte) {
 
 // takeCall has the gates look again that wait with a change. That of a service does so at its next report, within a second.
 func (s *Set) takeCall(topic []byte) {
+	s.wakeGates(func(g *waveGate) bool { return bytes.Equal(g.news.topic, topic) })
+}
+
+// wakeHeld has the gates look again that a host has stopped. That host has said that it works, so its refusal may have ended.
+func (s *Set) wakeHeld(by wave.ID) {
+	s.wakeGates(func(g *waveGate) bool { return g.last.Held && g.last.heldBy.Host == by })
+}
+
+// wakeGates has the gates look again that wait with a change and are concerned. It holds the mu of a gate while it asks.
+func (s *Set) wakeGates(concerned func(*waveGate) bool) {
 	gates := s.services.gates()
 	for _, one := range s.current().list {
 		gates = append(gates, one.gate)
 	}
 	for _, g := range gates {
 		if g != nil {
-			g.takeCall(topic)
-			g.aside.takeCall(topic)
+			g.wakeIf(concerned)
+			g.aside.wakeIf(concerned)
 		}
 	}
 }
 
-func (g *waveGate) takeCall(topic []byte) {
+func (g *waveGate) wakeIf(concerned func(*waveGate) bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.change != "" && bytes.Equal(g.news.topic, topic) {
+	if g.change != "" && concerned(g) {
 		g.called = true
 		g.wake.Notify()
 	}

@@ -329,11 +329,24 @@ func roleOf(tests uint32, template string) progress.Role {
 // addBlocker passes on what keeps the change at a gate.
 func (e *evidence) addBlocker(g *gateState) {
 	holdsMore := len(g.queued) > len(e.change) && len(e.change) < wavesPaths // a delete may have repaired that
-	if holdsMore || g.last.blocker.Host == (wave.ID{}) || e.blocker.Refused {
+	if holdsMore || g.last.blocker.Host == (wave.ID{}) {
 		return
 	}
-	e.blocker = g.last.blocker
-	e.blocker.Silent += e.now.Sub(g.last.at)
+	held, rest := among(e.change, g.queued)
+	o := blockerFor(g.last.blocker, held, rest)
+	o.Silent += e.now.Sub(g.last.at)
+	if !e.blocker.Refused || (e.blocker.Earlier && o.Refused) {
+		e.blocker = o
+	}
+}
+
+// blockerFor returns what the blocker of a part of a change means for all of it. If the rest has a newer write, that may be the repair,
+// which a host with only the part never sees. Both lists have their newest version first.
+func blockerFor(o wave.Blocker, part, rest []mirror.Planned) wave.Blocker {
+	if o.Refused && len(part) > 0 && len(rest) > 0 && rest[0].Version.HLC > part[0].Version.HLC {
+		o.Earlier = true
+	}
+	return o
 }
 
 // addPass notes since when a version has run without an error.

@@ -55,7 +55,8 @@ func (g *waveGate) announce(stopped bool) {
 	})
 }
 
-// announcement returns the message for a host, with the part of the change that it may read; nil if that is none.
+// announcement returns the message for a host, with the part of the change that it may read. A host that may read none of it is
+// not told of the stop. It does hear that the mirror works, since it may hold another part of the same write.
 func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopped bool) *apiv1.WaveQuestion {
 	q, rights := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Stopped: stopped, Works: !stopped}, g.Store.Policy()
 	for path, v := range change {
@@ -63,7 +64,7 @@ func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopp
 			q.Change = append(q.Change, &apiv1.WaitingValue{Path: path, Version: v})
 		}
 	}
-	if len(q.GetChange()) == 0 {
+	if stopped && len(q.GetChange()) == 0 {
 		return nil
 	}
 	return q

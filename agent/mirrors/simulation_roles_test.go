@@ -1,0 +1,106 @@
+package mirrors
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
+	"syncagent/sync/mirror"
+)
+
+// The tests here have values that only a part of a host runs: a template ignores them, or they are in another mirror.
+
+// vouches reports whether the second host could rely on the first one for a version.
+func (w *world) vouches(path string, v record.Version) bool {
+	asker := w.hosts[1]
+	question, err := proto.Marshal(&apiv1.WaveQuestion{
+		Waves: []string{"1", "all"}, Tests: testsTemplate | testsCommand, Template: asker.running().states()[0].template,
+		Change: []*apiv1.WaitingValue{{Path: path, Version: v.String(), Command: true}},
+	})
+	w.must(err)
+	a, err := w.hosts[0].running().answer(asker.key, question)
+	w.must(err)
+	return a.GetKind() == apiv1.WaveAnswer_KIND_WELL && !a.GetPartial()
+}
+
+func TestG14_HostVouchesOnlyForValuesThatItHasRun(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		for _, h := range w.hosts {
+			h.edit, h.hold = `{{ $ignored := keyOrDefault "/default" "" }}`, "10s"
+		}
+		w.bootAllButLast()
+		ran := write(w.t, w.store, putOp("site", "better"))
+		time.Sleep(simSettle)
+		for _, op := range []crdtstore.Op{{Path: "/default", Value: []byte("1")}, {Path: "/default", Delete: true}} {
+			ignored := write(w.t, w.store, op)
+			for _, when := range []string{"at once", "after a restart"} {
+				time.Sleep(simSettle / 2)
+				if w.vouches("/default", ignored) || !w.vouches("/app/site", ran) {
+					w.t.Errorf("%s, with %+v: it must vouch only for the site", when, op)
+				}
+				w.restartAll()
+			}
+		}
+
+		time.Sleep(simSettle)
+		write(w.t, w.store, crdtstore.Op{Path: "/default", Value: []byte("2")})
+		time.Sleep(time.Second)
+		w.write(map[string]string{"site": "best"})
+		time.Sleep(18 * time.Second) // a value that alters no text costs no second hold
+		w.wantRunOn(3, "best")
+	}, hostKind{template: true, rollback: true}, hostKind{template: true, service: true})
+}
+
+func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		late := w.hosts[2]
+		late.switchOff()
+		for _, logo := range []string{"good", "bad"} {
+			w.writeWith(map[string]string{"logo": logo}, crdtstore.Op{Path: "/keys/for", Value: []byte(logo)})
+			time.Sleep(simSettle)
+			if logo == "bad" && late.keys() == logo {
+				w.t.Error("a refused write was split:", late)
+			}
+			w.rollOut()
+			time.Sleep(simSettle / 2)
+			w.endRollout(true)
+			if late.stop == nil {
+				late.start()
+			}
+			time.Sleep(simSettle)
+			for _, h := range w.started() {
+				if h.keys() != logo {
+					w.t.Errorf("want the key %s: %s", logo, h)
+				}
+			}
+		}
+	}, hostKind{rollback: true, second: true}, hostKind{template: true, check: true, service: true, second: true})
+}
+
+// The gate of a service can see a rollout before its mirror does.
+func TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.boot(h)
+		stopped := write(w.t, w.store, putOp("logo", "bad"))
+		w.rollOut()
+		store := h.running().o.Store
+		rolled, err := rolledOutAt(store, map[string]storedState{"/app/logo": {version: stopped}})
+		w.must(err)
+		for v, want := range map[record.Version]int{stopped: 1, rolled["/app/logo"].version: 0} {
+			awaited, err := awaitedOf(store, []mirror.Planned{{Path: "/app/logo", Version: v}}, true)
+			if err != nil || len(awaited) != want {
+				w.t.Errorf("of %s, %v wait: %v", v, awaited, err)
+			}
+		}
+	}, hostKind{idle: true})
+}
