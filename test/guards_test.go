@@ -280,7 +280,7 @@ var guards = []guard{
 	{"a credential is refused by its size", `_, _ = c.Write(refusal[:])`, `_, _ = c.Write(refusal[:0])`, "TestCredentialIsWholeOrRefused", "systemd gets"},
 	{"credentials outlast a stop", `	l.finishCredentials()`, ``, "TestStopWaitsForCredentials", "the agent ends before"},
 	{"a held change names no other path", `if state.Detail != "" && mayRead(state.DetailOf) {`, `if state.Detail != "" {`, "TestG7_HeldChangeNamesNoOtherPath", "/certs/hidden"},
-	{"output stays on its host", `case !m.gate.ShareOutput || !mayRead(m.scope()):`, `case !mayRead(m.scope()):`, "TestG7_ExplanationHasOutputOnly", "secret"},
+	{"output stays on its host", `case !m.gate.ShareOutput || !mayRead(m.scope()):`, `case !mayRead(m.scope()):`, "TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror", "secret"},
 	{"rights of a caller to write", `if !c.MayWrite(p, op.Path) {`, `if false {`, "TestCallerIsNarrowed", "put elsewhere"},
 	{"rights of a caller to read", `return p.MayReadPath(s.Self, path) && access.CallerOf(ctx).MayRead(p, path)`,
 		`return p.MayReadPath(s.Self, path)`, "TestCallerIsNarrowed", "get of a neighbour"},
