@@ -167,4 +167,10 @@ var bugs = []bug{
 	// The restart lock.
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
 	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},
+	{"lock-forgotten", by("agent/mirrors", "TestG17_HolderKeepsItsLockAndItsGrantOverARestart"), []edit{
+		{`var saved map[string][]lockUse`, `if BUG { return }; SAME`},
+	}},
+	{"lock-unmet", by("cmd/syncagent/internal/lives", "TestG17_HostsThatRegisterTogetherExcludeEachOther"), []edit{
+		{`r.unmet = r.meet(ctx, v.path)`, skipped},
+	}},
 }

@@ -404,10 +404,10 @@ var (
 	MirrorOverdue = define(Kind{
 		Code: "mirror-overdue", Urgency: oldFiles,
 		Means: "a change is taking too long",
-		Detail: "Possible causes: it has waited ten minutes longer than the settings of its mirror or template explain, or nobody has continued a" +
-			" rollout for ten minutes",
-		Hint: "for a change, syncagent hosts PREFIX shows where it stands on each host; for a rollout: syncagent rollout continue " +
-			"PREFIX, or syncagent rollout stop PREFIX",
+		Detail: "Possible causes: it has waited ten minutes longer than the settings of its mirror or template explain, as for a restart lock or" +
+			" for the check under that lock, or nobody has continued a rollout for ten minutes",
+		Hint: "for a change, syncagent hosts PREFIX shows where it stands on each host, and what blocks a restart lock; for a rollout: " +
+			"syncagent rollout continue PREFIX, or syncagent rollout stop PREFIX",
 	})
 	MirrorFailing = define(Kind{
 		Code: "mirror-failing", Urgency: filesNeeded,

@@ -33,6 +33,8 @@ type lockForm struct {
 	waves                       bool
 	bare                        bool // it has no probe, so nothing is rolled back without rollback
 	asks                        bool // its check is appAsks
+
+	latency time.Duration // of the network, in each direction
 }
 
 // The application refuses a file with the word invalid in its check, fails to start with fails, and is unwell with sick. On a host with
@@ -51,7 +53,7 @@ func withCluster(t *testing.T, form lockForm, test func(*cluster)) {
 	testslow.Mark(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := &cluster{fleet: foundedFleet(t, 5), form: form, services: map[*host]func(){}}
+		c := &cluster{fleet: slowFleet(t, 5, max(form.latency, time.Millisecond)).withCI(), form: form, services: map[*host]func(){}}
 		t.Cleanup(func() {
 			for _, stop := range c.services {
 				stop()

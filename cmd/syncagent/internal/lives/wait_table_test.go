@@ -69,10 +69,13 @@ type delivery struct {
 func partOf(h *host) string { return strings.TrimRight(h.name, "12") }
 
 // emptyFleet returns a network with room for some hosts.
-func emptyFleet(t *testing.T, places int) *fleet {
+func emptyFleet(t *testing.T, places int) *fleet { return slowFleet(t, places, time.Millisecond) }
+
+// slowFleet is emptyFleet with a latency in each direction.
+func slowFleet(t *testing.T, places int, latency time.Duration) *fleet {
 	dir, err := os.MkdirTemp("", "wait") // the name of a test is too long for a socket
 	must(t, err)
-	f := &fleet{t: t, dir: dir, network: wire.New(places, time.Millisecond, 1)}
+	f := &fleet{t: t, dir: dir, network: wire.New(places, latency, 1)}
 	t.Cleanup(func() {
 		f.stopAll()
 		f.network.Close()
@@ -83,8 +86,10 @@ func emptyFleet(t *testing.T, places int) *fleet {
 }
 
 // foundedFleet returns a network with room for some hosts, of which only ci is there.
-func foundedFleet(t *testing.T, places int) *fleet {
-	f := emptyFleet(t, places)
+func foundedFleet(t *testing.T, places int) *fleet { return emptyFleet(t, places).withCI() }
+
+// withCI founds the network of an empty fleet.
+func (f *fleet) withCI() *fleet {
 	f.depot = f.newHost("ci")
 	f.depot.run("init", "--name", "ci", "--listen", wire.TCPAddress(f.depot.place))
 	f.depot.start()
