@@ -37,10 +37,13 @@ func (r *reader) document(text []byte) (body ast.Node) {
 		return nil
 	}
 	if y, ok := errors.AsType[yaml.Error](err); ok {
-		if key := policyKeyAbove(y.GetToken()); key != nil { // a line that begins with @GROUP is not YAML
+		at, message := y.GetToken(), y.GetMessage()
+		if key := policyKeyAbove(at); key != nil { // a line that begins with @GROUP is not YAML
 			r.faultAt(key, Fault{Message: fmt.Sprintf("unknown field %q: %s", key.Value, wherePolicyGoes)})
+		} else if at != nil && strings.HasPrefix(strings.TrimSpace(at.Origin), "@") {
+			message += `: add quotes, as in "@web"`
 		}
-		r.faultAt(y.GetToken(), Fault{Message: y.GetMessage() + r.spaces.Near(lineOf(y.GetToken()))})
+		r.faultAt(at, Fault{Message: message + r.spaces.Near(lineOf(at))})
 		return nil
 	}
 	if err != nil {
