@@ -3,7 +3,6 @@ package aclcmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -35,6 +34,12 @@ func guardServices(env *cli.Env, drop bool, next func(context.Context, *change) 
 	}
 }
 
+// lostService is a service of a group that hosts leave.
+type lostService struct {
+	group string
+	services.Outline
+}
+
 // warnOfLostServices names the services that members would lose. It returns the groups with services and members that the text removes.
 func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed []string) {
 	departures := p.departures(ctx, env)
@@ -46,21 +51,25 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 	if err := cmp.Or(api.IncompleteError(api.ServicesPrefix, gaps), unread); err != nil {
 		env.Warn("cannot tell which services hosts would lose by leaving their groups: %v", err)
 	}
-	losers := map[string][]string{} // by service
+	losers := map[lostService][]string{}
 	for _, d := range departures {
 		if len(published[d.Group]) > 0 && !p.next.HasGroup(d.Group) && !slices.Contains(removed, d.Group) {
 			removed = append(removed, d.Group)
 		}
 		for _, lost := range published.Lost(d) {
-			service := fmt.Sprintf("%s and lose its %s", d.Group, lost)
+			service := lostService{d.Group, lost}
 			losers[service] = append(losers[service], d.Host.Alias)
 		}
 	}
-	for _, service := range slices.Sorted(maps.Keys(losers)) {
-		env.Warn("%s would leave %s", cli.Some(losers[service]), service)
+	byText := func(a, b lostService) int {
+		return cmp.Or(strings.Compare(a.group, b.group), strings.Compare(a.String(), b.String()))
+	}
+	for _, service := range slices.SortedFunc(maps.Keys(losers), byText) {
+		env.Warn("%s would leave %s and lose its %s", cli.Some(losers[service]), service.group, service.Outline)
+		service.WarnOfExpiring(ctx, env, service.group, losers[service])
 	}
 	if len(losers) > 0 {
-		env.Note("the files of such a service stay, except values with a TTL")
+		env.Note("the files of such a service stay, except those that have values with a TTL")
 	}
 	return removed
 }

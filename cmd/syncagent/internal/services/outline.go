@@ -7,6 +7,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/nesting"
 )
 
@@ -16,6 +17,13 @@ type Outline struct{ kind, name, from, to string }
 // String returns a text such as "mirror certs (/certs/web -> /etc/ssl/web)".
 func (o Outline) String() string {
 	return strings.TrimSpace(o.kind+" "+o.name) + " (" + o.from + " -> " + o.to + ")"
+}
+
+// warnOfUnknownValues is WarnOfExpiring for a service whose values cannot be looked at.
+func (o Outline) warnOfUnknownValues(env *cli.Env) {
+	if o.kind == "template" {
+		env.Warn("%s may be removed there, if it has values with a TTL", o.to)
+	}
 }
 
 func (o Outline) hasFilesOf(other Outline) bool {
