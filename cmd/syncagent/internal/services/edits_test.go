@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/testport"
 	"syncagent/internal/testseed"
@@ -461,5 +463,28 @@ func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
 	f.do("put", "/app/conf", "at last")
 	for _, name := range []string{"srv/loaded", "srv/key", "srv/list"} {
 		awaitText(name, "at last")
+	}
+}
+
+func TestFailedWaitNamesAMissingReadRule(t *testing.T) {
+	testslow.Mark(t)
+	for kind, entry := range map[string]string{
+		"mirror":   `mirrors: [{name: app, prefix: /p0, dir: 'SRV/app'}]`,
+		"template": `templates: [{name: app, source: /t/key, from_store: true, destination: 'SRV/app'}]`,
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t)
+			f.do("put", "/t/key", `{{ key "/p0/only0" }}`)
+			narrow := strings.NewReplacer("@green spare", "@green spare b", "b / rw", "b /t read").Replace(f.do("acl", "show"))
+			must(t, os.WriteFile(f.top+"/policy", []byte(narrow), 0o600))
+			f.do("acl", "apply", f.top+"/policy")
+			file := `"@green": {` + strings.ReplaceAll(entry, "SRV", f.top+"/{self}/srv") + "}"
+			code, out := f.hosts[0].run(file, "services", "apply", "-", "--wait", "b")
+			want := regexp.MustCompile(`(?m)^b .*` + kind + ` app: .*the policy has no rule that lets this host read`)
+			if code != cli.ExitReplicas || !want.MatchString(out) {
+				t.Errorf("exit code %d: %s", code, out)
+			}
+		})
 	}
 }

@@ -116,6 +116,7 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 		}
 		if failed, ok := errors.AsType[culpritError](err); ok && ctx.Err() == nil {
 			h.Setback.note(failed.culprit, len(suspects) == 0, began, time.Now())
+			failed.nameDenial(ctx, h.env)
 		}
 		if err != nil {
 			return err

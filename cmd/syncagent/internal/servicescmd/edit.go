@@ -47,7 +47,7 @@ func runEdit(ctx context.Context, env *cli.Env, _ []string, o applyOptions) erro
 	if err != nil {
 		return err
 	}
-	d, err := editor.OpenApplied(env, "the services file", "services.yaml", opened.text, "syncagent services apply")
+	d, err := editor.OpenApplied(env, "the services file", "services.yaml", opened.Text, "syncagent services apply")
 	if err != nil {
 		return err
 	}
@@ -69,10 +69,9 @@ func runEdit(ctx context.Context, env *cli.Env, _ []string, o applyOptions) erro
 
 // openedFile is the file that an edit starts from.
 type openedFile struct {
-	text     []byte // empty: nothing has been published yet
-	serial   uint64
-	groups   []string          // that have a copy, or had one
-	versions map[string]string // of the copies, by path
+	services.Signed                   // its text is empty if nothing has been published yet
+	groups          []string          // that have a copy, or had one
+	versions        map[string]string // of the copies, by path
 }
 
 // openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
@@ -92,7 +91,7 @@ func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
 	s := p.inForce(env)
 	switch {
 	case s != nil:
-		f.text, f.serial, f.groups = s.Text, s.Serial, p.groups
+		f.Signed, f.groups = *s, p.groups
 	case len(p.groups) > 0:
 		return f, api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
 			WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")
@@ -124,7 +123,7 @@ func askVersions(ctx context.Context, env *cli.Env) (map[string]string, error) {
 
 // expectedBy makes w wait for the file as it was opened.
 func (f *openedFile) expectedBy(w *writer.Writer) delivery {
-	d := delivery{writer: w, serial: f.serial}
+	d := delivery{writer: w, file: &f.Signed}
 	for _, group := range f.groups {
 		path := services.PathOf(group)
 		d.paths = append(d.paths, path)

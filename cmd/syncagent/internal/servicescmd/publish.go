@@ -47,7 +47,8 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r *release) (sen
 	if err := aclcmd.AddRules(ctx, env, o.adminKey, r.rules); err != nil {
 		return sent, err
 	}
-	value := services.Sign(r.text, admin.ID, r.serial, admin.Key).Encode()
+	signed := services.Sign(r.text, admin.ID, r.serial, admin.Key)
+	value := signed.Encode()
 	var ops []*apiv1.Op
 	var paths []string
 	for _, group := range r.groups {
@@ -69,5 +70,5 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r *release) (sen
 	env.Show(map[string]any{"serial": r.serial, "version": written.GetVersion(), "groups": r.groups}, func() {
 		env.Note("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial)
 	})
-	return delivery{w, r.serial, paths, written.GetVersion()}, nil
+	return delivery{w, signed, paths, written.GetVersion()}, nil
 }

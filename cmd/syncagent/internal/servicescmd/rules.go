@@ -82,25 +82,39 @@ func needsOf(d *services.Definition) []need {
 	return []need{{d.From, acl.Read}}
 }
 
-// warnOfRights names the services whose hosts may use nothing of a path that they need. Each would only fail in its trial. It returns
-// the rules that are missing.
-func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
+// lack is a need of a service that the policy denies to some hosts of its group. The service would only fail in its trial.
+type lack struct {
+	need
+	group, service string
+	hosts          []string
+}
+
+// lacksOf returns the paths that services need, and of which some of their hosts may use nothing.
+func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 	hosts := services.HostsOf(policy)
 	for _, group := range file.Groups() {
 		for _, d := range file.Of(group) {
 			for _, n := range needsOf(&d) {
-				var denied []string
+				l := lack{need: n, group: group, service: d.String()}
 				for _, h := range hosts {
 					if slices.Contains(h.Groups, group) && !n.partlyGranted(policy, h) {
-						denied = append(denied, h.Alias)
+						l.hosts = append(l.hosts, h.Alias)
 					}
 				}
-				if len(denied) > 0 {
-					env.Warn("%s: %s needs %s, which the policy does not let %s %s", group, &d, n.path, cli.Some(denied), n.op)
-					rules = append(rules, n.ruleFor(group))
+				if len(l.hosts) > 0 {
+					all = append(all, l)
 				}
 			}
 		}
+	}
+	return all
+}
+
+// warnOfRights names the services that lack a right, and returns the rules that are missing.
+func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
+	for _, l := range lacksOf(policy, file) {
+		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.path, cli.Some(l.hosts), l.op)
+		rules = append(rules, l.ruleFor(l.group))
 	}
 	return rules
 }

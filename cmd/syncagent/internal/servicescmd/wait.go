@@ -23,7 +23,7 @@ const defaultWait = 5 * time.Minute
 // delivery is a file that has been published. The zero value is none.
 type delivery struct {
 	writer  *writer.Writer // it has written the copies, or expects them
-	serial  uint64
+	file    *services.Signed
 	paths   []string // of the copies
 	version string   // of the write
 }
@@ -35,7 +35,7 @@ func (d delivery) await(ctx context.Context, env *cli.Env) error {
 	}
 	env.Timeout = cmp.Or(env.Timeout, defaultWait)
 	if err := d.writer.AwaitHosts(ctx); err != nil {
-		return err
+		return d.withMissingRules(ctx, env, err)
 	}
 	policy, err := env.Policy(ctx)
 	if err != nil {
@@ -45,11 +45,32 @@ func (d delivery) await(ctx context.Context, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if len(now.wrong) > 0 || now.newest == nil || now.newest.Serial != d.serial { // Await also counts a host that has a later write
+	if len(now.wrong) > 0 || now.newest == nil || now.newest.Serial != d.file.Serial { // Await also counts a host that has a later write
 		return api.Errorf(api.CodeReplicas, "somebody replaced the file while it went out, so hosts may not run it").
 			WithHint("`syncagent history %s` names the author", shell.Quote(cmp.Or(slices.Concat(now.wrong, d.paths)...)))
 	}
 	return noteHosts(ctx, env, policy, d.paths, d.version)
+}
+
+// withMissingRules adds to the error of a wait the rules that the services of the file lack, if the policy can be had.
+func (d delivery) withMissingRules(ctx context.Context, env *cli.Env, failed error) error {
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return failed
+	}
+	file, _ := d.file.File() // it has no services after an error
+	var rules []string
+	for _, l := range lacksOf(policy, &file) {
+		rules = append(rules, "`"+l.ruleFor(l.group)+"`")
+	}
+	if len(rules) == 0 {
+		return failed
+	}
+	slices.Sort(rules)
+	e := api.ErrorOf(failed)
+	return e.WithHint("the services need rules that the policy lacks: %s\n"+
+		"add them with `syncagent acl edit`; then `syncagent services show | syncagent services apply -` has the hosts try again\n%s",
+		strings.Join(slices.Compact(rules), ", "), e.Hint)
 }
 
 // noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.
