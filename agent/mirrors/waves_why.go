@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -66,7 +67,7 @@ func explain(mirrors []state, paths []string, mayRead func(path string) bool) *a
 			activity.Reloads = true
 		}
 		if reason == "" {
-			activity.Doing = cmp.Or(activity.GetDoing(), m.doing())
+			activity.Doing = cmp.Or(activity.GetDoing(), m.doingAmong(mirrors))
 		}
 		switch {
 		case m.gate == nil || !m.hasRefused():
@@ -134,6 +135,16 @@ func (s *state) reason(paths []string, mayRead func(path string) bool) string {
 		return progress.WaitsForTurn + ": " + why
 	}
 	return ""
+}
+
+// doingAmong is doing for one of the mirrors of a host. The command of the follower is a trial of the others, which ends with their probes.
+func (s *state) doingAmong(mirrors []state) apiv1.MirrorActivity_Doing {
+	doing := s.doing()
+	triesServices := s.status.GetPrefix() == api.ServicesPrefix && doing == apiv1.MirrorActivity_DOING_RELOADING
+	if triesServices && slices.ContainsFunc(mirrors, func(m state) bool { return m.doing() == apiv1.MirrorActivity_DOING_PROBING }) {
+		return apiv1.MirrorActivity_DOING_PROBING
+	}
+	return doing
 }
 
 // doing returns what the mirror is busy with.

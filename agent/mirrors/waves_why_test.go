@@ -3,6 +3,7 @@ package mirrors
 import (
 	"testing"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -51,6 +52,22 @@ func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 		}
 		if got := s.doing(); got != want {
 			t.Errorf("taken: %v: %v, want %v", taken, got, want)
+		}
+	}
+}
+
+func TestFollowerProbesWhileOneOfItsServicesDoes(t *testing.T) {
+	busy := func(prefix string) state {
+		return state{status: &apiv1.Mirror{Prefix: prefix, State: string(mirror.StateOK)}, triggers: []*apiv1.Trigger{{Pending: true}}}
+	}
+	probing := state{status: &apiv1.Mirror{Prefix: "/app", State: string(mirror.StateOK), Notes: []string{progress.ProbeRuns}}}
+	all := []state{busy(api.ServicesPrefix), busy("/other"), probing}
+	for prefix, want := range map[string]apiv1.MirrorActivity_Doing{
+		api.ServicesPrefix: apiv1.MirrorActivity_DOING_PROBING,
+		"/other":           apiv1.MirrorActivity_DOING_RELOADING,
+	} {
+		if got := explain(all, []string{prefix + "/a"}, func(string) bool { return true }).GetActivity().GetDoing(); got != want {
+			t.Errorf("%s: %v, want %v", prefix, got, want)
 		}
 	}
 }
