@@ -144,6 +144,10 @@ func unreachable(err error) *Error {
 	e := &Error{Code: CodeUnreachable, Err: err, Message: "no agent at " + at + ": " + op.Err.Error(),
 		Hint: "start it with " + start + ", or name another with --config, --socket or --server; " +
 			"on a new host, run syncagent init or syncagent join first"}
+	if op.Net != "unix" {
+		e.Hint = "check that the agent runs on that host, that its api.tls.listen has this port, and that no firewall is in the way; " +
+			"or name another agent with --server"
+	}
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		e.Message = "no agent at " + at + ": " + errno.Error()
 	}

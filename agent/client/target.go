@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net/url"
 	"slices"
@@ -81,6 +82,9 @@ func (t Target) certificate() (*tls.Certificate, error) {
 			Hint: "--key-file names an identity key, --cert and --key-file a certificate (syncagent cert client)"}
 	case t.Cert == "":
 		key, err := keys.Load(t.Key)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, api.ErrorOf(err).WithHint("check the name in --key-file; `syncagent id new` makes a key, which an admin has to admit")
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	if err != nil {
 		e := kv.ErrorOf(err)
 		switch {
-		case e.Code != api.CodeUnreachable || errors.Is(err, fs.ErrPermission):
+		case d.remote, e.Code != api.CodeUnreachable, errors.Is(err, fs.ErrPermission):
 		case d.config.File == config.SystemFile:
 			e.Hint = "systemctl enable --now syncagent; if it does not start, journalctl -u syncagent says why"
 			if _, err := user.Lookup("syncagent"); err != nil { // the tar archive cannot create it
@@ -56,7 +56,9 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	}
 	s := api.ServicesByName(status.Msg)
 	d.state(s)
-	d.disk(s.GetDiskFree(), true)
+	if !d.remote {
+		d.disk(s.GetDiskFree(), true)
+	}
 	d.alarms(s)
 	hosts := askHosts(ctx, client)
 	if now, err := client.Agent.Status(ctx, connect.NewRequest(&apiv1.StatusRequest{})); err == nil {
@@ -93,7 +95,7 @@ func (d *diagnosis) state(s *apiv1.StatusResponse) {
 		d.fail("agent", "its log says what it waits for", "%s does not serve: it is starting or stopping", s.GetName())
 	case s.GetNotSynced() && s.GetPolicySerial() > 0: // without a policy it has an alarm
 		d.fail("agent", strings.Join(s.GetJoining(), "; "), "%s is new, and has not finished its first sync", s.GetName())
-	case s.GetVersion() != d.version:
+	case s.GetVersion() != d.version && !d.remote:
 		d.warn("agent", "restart the agent to run the installed version", "%s runs version %s, this program is %s", s.GetName(), s.GetVersion(), d.version)
 	default:
 		d.ok("agent", "%s runs, version %s", s.GetName(), s.GetVersion())

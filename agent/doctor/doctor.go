@@ -64,10 +64,18 @@ func Diagnose(ctx context.Context, c config.Config, client *client.Client, versi
 	return d.findings
 }
 
+// DiagnoseRemote is Diagnose for an agent on another host. It makes only the checks that need nothing but the agent's answers.
+func DiagnoseRemote(ctx context.Context, client *client.Client, version string) []Finding {
+	d := diagnosis{config: config.Default(), version: version, remote: true}
+	d.askAgent(ctx, client)
+	return d.findings
+}
+
 // diagnosis gathers findings.
 type diagnosis struct {
 	config    config.Config
 	version   string
+	remote    bool                                                                         // the agent runs on another host, and config has only the defaults
 	identify  func(ctx context.Context, network, address string) (record.PublicKey, error) // nil: cannot tell
 	connected bool                                                                         // the agent has a connection to a peer
 	findings  []Finding

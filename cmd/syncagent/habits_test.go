@@ -34,6 +34,8 @@ func TestHabitsGetAHint(t *testing.T) {
 		"put /a -wSECRET":                   "put -- before a value",
 		"put /a b -wait all":                "did you mean --wait?",
 		"import -vaz a /a":                  "leave it out",
+		"acl remove web3 --group @lb":       "the `group` line",
+		"acl retire web3 --group @lb":       "the `group` line",
 		"--endpoints=127.0.0.1:2379 get /a": "--server",
 	} {
 		var stderr strings.Builder

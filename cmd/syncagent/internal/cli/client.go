@@ -31,6 +31,9 @@ func (env *Env) Agent() *client.Client {
 	return env.client
 }
 
+// IsRemote reports whether --server names an agent on another host.
+func (env *Env) IsRemote() bool { return strings.Contains(env.Server.Address, "://") }
+
 // failingTransport is the transport of a client that could not be made.
 type failingTransport struct{ reason error }
 

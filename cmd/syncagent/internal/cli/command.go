@@ -157,7 +157,11 @@ func Args(limit int, names ...string) cobra.PositionalArgs {
 // flagFailure explains a flag that cannot be parsed. For commands that take a value it quotes nothing: what looks like a flag
 // may be a key or a password.
 func (env *Env) flagFailure(cmd *cobra.Command, err error) error {
+	unknown, isUnknown := errors.AsType[*pflag.NotExistError](err)
 	if f, like := unknownCommand(cmd, cmd.Flags().Args()); like { // the flag is one of that command
+		if isUnknown && cmd.HasParent() { // it may say more about what the user wants than the verb does
+			f.Hint = cmp.Or(flagHabitHint(cmd, unknown, env.args), f.Hint)
+		}
 		return f
 	}
 	f := Usagef("%v", err).WithHint("`%s --help` lists the flags", cmd.CommandPath())
@@ -180,8 +184,7 @@ func (env *Env) flagFailure(cmd *cobra.Command, err error) error {
 	if secret {
 		f = Usagef("unknown flag").WithHint("%s", dashHint(cmd)) // also for a switch with a value: -q=...
 	}
-	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok {
+	if !isUnknown {
 		return f
 	}
 	if hint := flagHabitHint(cmd, unknown, env.args); hint != "" {

@@ -19,8 +19,25 @@ const ClientOnly = false
 
 // LoadConfig reads the configuration that --config or its defaults name.
 func (env *Env) LoadConfig(overrides map[string]string) (config.Config, error) {
-	return config.Load(config.Find(env.ConfigFile), overrides)
+	cfg, err := config.Load(config.Find(env.ConfigFile), overrides)
+	return cfg, env.withConfigHint(err)
 }
+
+// CheckConfig is config.Check for the file that LoadConfig reads.
+func (env *Env) CheckConfig() (config.Config, error) {
+	cfg, err := config.Check(config.Find(env.ConfigFile))
+	return cfg, env.withConfigHint(err)
+}
+
+func (env *Env) withConfigHint(err error) error {
+	if errors.Is(err, fs.ErrNotExist) && env.IsRemote() {
+		return api.ErrorOf(err).WithHint(hintNotRemote)
+	}
+	return err
+}
+
+// hintNotRemote replaces the advice to found or join a network on a machine that only uses the agent of another host.
+const hintNotRemote = "this command needs the files of a host, which --server does not give: run it on a host of the network, or name its file with --config"
 
 // OptionalConfig is LoadConfig for commands that also work without a configuration: it then returns the defaults. A file that --config
 // names must exist. The private file of a fleet counts as none: the socket decides what other users may do.
@@ -36,11 +53,14 @@ func (env *Env) OptionalConfig() (config.Config, error) {
 // LoadNetworkConfig reads the configuration of a host that is part of a network.
 func (env *Env) LoadNetworkConfig() (config.Config, error) {
 	cfg, err := env.LoadConfig(nil)
-	if err == nil && cfg.Network == "" {
-		err = api.Errorf(api.CodeBadConfig, "%s: this host belongs to no network yet", cfg.File).
-			WithHint("`syncagent init` creates a network, `syncagent join TOKEN` joins one")
+	if err != nil || cfg.Network != "" {
+		return cfg, err
 	}
-	return cfg, err
+	hint := "`syncagent init` creates a network, `syncagent join TOKEN` joins one"
+	if env.IsRemote() {
+		hint = hintNotRemote
+	}
+	return cfg, api.Errorf(api.CodeBadConfig, "%s: this host belongs to no network yet", cfg.File).WithHint("%s", hint)
 }
 
 // PageAddress returns the URL of this host's status page. It is empty if there is no page, or if the flags name another agent.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/internal/interrupt"
 	"syncagent/internal/printable"
@@ -32,11 +33,17 @@ type Env struct {
 	dialed          bool           // Dial was called
 	given, givenOwn []string       // the flags on the command line: all, and those that are not global
 	defaultAdminKey bool           // --admin-key comes from AdminKeyVariable
+	interrupted     *api.Error     // set by IfInterrupted; nil: an interruption leaves nothing under way
 }
 
 // NewEnv returns an environment with these streams and no flags set. Reads of stdin end when ctx does.
 func NewEnv(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) *Env {
 	return &Env{Stdin: &Input{ctx, stdin}, Stdout: newOutput(stdout), Stderr: printable.Writer{To: stderr}, RawStderr: stderr}
+}
+
+// IfInterrupted sets what the error of an interruption says from now on: what continues without the command, and a hint for the next step.
+func (env *Env) IfInterrupted(what, hint string) {
+	env.interrupted = api.Errorf("interrupted", "interrupted: %s", what).WithHint("%s", hint)
 }
 
 // Resume returns a context that only the next signal ends, and binds standard input to it. It is for a command that has run another

@@ -110,11 +110,11 @@ func Classify(ctx context.Context, err error) *api.Error {
 	return e
 }
 
-// printError writes an error as text, followed with json by one line of JSON.
-func printError(w io.Writer, e *api.Error, hosts HostProgressError, json bool) {
-	fmt.Fprintf(w, "syncagent: error: %s\n", e.Message)
+// printError writes an error as text, wrapped as Fit does, followed with json by one line of JSON.
+func printError(w io.Writer, e *api.Error, hosts HostProgressError, json bool, width int) {
+	fmt.Fprintln(w, Fit("syncagent: error: "+e.Message, width))
 	for line := range strings.Lines(e.Hint) {
-		fmt.Fprintf(w, "hint: %s\n", strings.TrimRight(line, "\n"))
+		fmt.Fprintln(w, Fit("hint: "+strings.TrimRight(line, "\n"), width))
 	}
 	if json {
 		out := map[string]any{"error": map[string]string{"code": string(e.Code), "message": e.Message, "hint": e.Hint}}

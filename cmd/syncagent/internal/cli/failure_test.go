@@ -63,7 +63,7 @@ func TestClassify(t *testing.T) {
 func TestFailurePrint(t *testing.T) {
 	f := api.Errorf("partly", "deleted %d: %w", 3, errors.New("x < y")).WithHint("one\ntwo")
 	var b strings.Builder
-	printError(&b, f, nil, true)
+	printError(&b, f, nil, true, 0)
 	want := "syncagent: error: deleted 3: x < y\nhint: one\nhint: two\n" +
 		`{"error":{"code":"partly","hint":"one\ntwo","message":"deleted 3: x < y"}}` + "\n"
 	if b.String() != want {

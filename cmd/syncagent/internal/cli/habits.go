@@ -10,7 +10,7 @@ import (
 
 // A Habit is a verb or flag of another tool, with the way to do the same here. It only improves an error, and is no alias.
 type Habit struct {
-	Commands string // the commands that get the hint, separated by spaces; empty: all
+	Commands string // the last words of the commands that get the hint, separated by spaces; empty: all
 	Words    string // verbs, or flags with one dash, separated by spaces
 	Hint     string
 }
@@ -59,6 +59,8 @@ var Habits = []Habit{
 	{"syncagent cp", "-a -archive -z -delete", "`syncagent import DIR PREFIX --delete` makes a prefix equal to a directory, `syncagent export PREFIX DIR` copies it back"},
 	{"import export mirror cp", "-e -rsh", "the agents carry the data, so name no host: run `syncagent import DIR PREFIX` on one, and `syncagent mirror PREFIX DIR` on the others"},
 
+	{"acl retire revoke", "-group", "to take a host out of a group, delete its name from the `group` line with `syncagent acl edit`"},
+
 	{"", "-endpoints -endpoint -http-addr", "--server https://HOST:7426 names the agent of another host; without it, commands use the local one"},
 	{"", "-cacert -ca-file -client-cert -client-key", "the files for --server are --ca, --cert and --key-file"},
 	{"get put rm ls watch import export", "-token -user -password", "there are no passwords: use the local agent, or --server with --key-file"},
@@ -68,9 +70,8 @@ var Habits = []Habit{
 
 // habitHint returns the hint for a word that cmd does not know, or "".
 func habitHint(cmd *cobra.Command, word string) string {
-	name := strings.TrimPrefix(cmd.CommandPath(), "syncagent ")
 	for _, h := range Habits {
-		applies := h.Commands == "" || slices.Contains(strings.Fields(h.Commands), name)
+		applies := h.Commands == "" || slices.Contains(strings.Fields(h.Commands), cmd.Name())
 		if applies && slices.Contains(strings.Fields(h.Words), word) {
 			return h.Hint
 		}

@@ -77,6 +77,7 @@ type ProgressTable struct {
 	Versions  bool        // add the column VERSION
 	Outputs   bool        // add to the problem of a host what its failed command printed
 	CauseOnce bool        // see CauseOnce; only for a terminal, because scripts may search the row of any host for the cause
+	Width     int         // of the terminal; 0: each host has one line
 }
 
 // PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or
@@ -123,7 +124,20 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 		}
 		rows = append(rows, row)
 	}
-	Table(w, head, rows)
+	FittedTable(w, head, rows, table.Width)
+}
+
+// NonReaders returns the sorted names of the members that were not asked about a prefix, and may not read it. The policy must have the
+// rights at the prefix.
+func NonReaders(policy *Policy, prefix string, asked []*apiv1.HostProgress) (names []string) {
+	for _, host := range policy.Members() {
+		wasAsked := slices.ContainsFunc(asked, func(h *apiv1.HostProgress) bool { return h.GetPeerId() == host.Key.String() })
+		if !wasAsked && !policy.May(host.Key, acl.Read, prefix) {
+			names = append(names, host.Alias)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // ProblemsOf returns the error of each host, which may be empty.

@@ -50,12 +50,23 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 		return ExitOK
 	}
 	e := Classify(ctx, err)
+	if e.Code == "interrupted" && env.interrupted != nil {
+		e = env.interrupted
+	}
 	if e.Code == "usage" && e.Hint == "" {
 		e = e.WithHint("see `%s --help`", cmd.CommandPath())
 	}
 	hosts, _ := errors.AsType[HostProgressError](err)
-	printError(env.Stderr, e, hosts, env.wantsJSON(args))
+	printError(env.Stderr, e, hosts, env.wantsJSON(args), env.errorWidth(hosts))
 	return ExitCode(e)
+}
+
+// errorWidth returns the width at which an error is wrapped, or 0. Only a failed wait is: the hints of others have commands to copy.
+func (env *Env) errorWidth(hosts HostProgressError) int {
+	if hosts == nil {
+		return 0
+	}
+	return env.StderrWidth()
 }
 
 // flushLog waits briefly for the last lines of a daemon.

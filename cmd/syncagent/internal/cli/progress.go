@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/term"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/pause"
@@ -113,15 +112,11 @@ func (p *Progress) print(took time.Duration) {
 
 // fit cuts a line to the width of the terminal: the rest of a longer one could not be erased.
 func (p *Progress) fit(line string) string {
-	f, isFile := p.w.(*os.File)
-	if !isFile {
+	if _, isFile := p.w.(*os.File); !isFile {
 		return line
 	}
 	const more = "..."
-	columns, _, err := term.GetSize(int(f.Fd()))
-	if err != nil || columns == 0 {
-		columns = 80
-	}
+	columns := cmp.Or(widthOf(p.w), 80)
 	room := max(columns-len("^C")-1, len(more)) // an interruption is echoed behind the line
 	letters := []rune(line)
 	if len(letters) <= room {

@@ -100,6 +100,24 @@ func (i *Input) Read(b []byte) (n int, err error) {
 // IsTerminal reports whether the input is a terminal.
 func (i *Input) IsTerminal() bool { return isTerminal(i.r) }
 
+// Width returns the number of columns of the terminal; 0 if the output is none, or does not say.
+func (o *Output) Width() int { return widthOf(o.w) }
+
+// StderrWidth is Output.Width for standard error.
+func (env *Env) StderrWidth() int { return widthOf(env.RawStderr) }
+
+func widthOf(w io.Writer) int {
+	f, isFile := w.(*os.File)
+	if !isFile {
+		return 0
+	}
+	columns, _, err := term.GetSize(int(f.Fd()))
+	if err != nil {
+		return 0
+	}
+	return columns
+}
+
 func isTerminal(v any) bool {
 	f, ok := v.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

@@ -86,15 +86,48 @@ const (
 
 // WrappedTable is a table whose last column is text for people: it is wrapped to keep lines within tableWidth.
 func WrappedTable(w io.Writer, head []string, rows [][]string) {
+	wrapLastColumn(w, head, rows, max(minTextWidth, roomOfLastColumn(head, rows, tableWidth)))
+}
+
+// FittedTable is WrappedTable for a terminal with this many columns; with 0 it is Table. If the last column has no room beside the
+// others, its text stands below each row.
+func FittedTable(w io.Writer, head []string, rows [][]string, columns int) {
+	if columns == 0 {
+		Table(w, head, rows)
+		return
+	}
+	last, room := len(head)-1, roomOfLastColumn(head, rows, columns)
+	tooLong := func(line string) bool { return width(line) > room }
+	if room >= minTextWidth && !slices.ContainsFunc(rows, func(r []string) bool { return slices.ContainsFunc(Wrap(r[last], room), tooLong) }) {
+		wrapLastColumn(w, head, rows, room)
+		return
+	}
+	var widths Columns
+	widths.widen(rows)
+	widths.Print(w, [][]string{head[:last]})
+	for _, r := range rows {
+		widths.Print(w, [][]string{r[:last]})
+		for line := range strings.Lines(r[last]) {
+			fmt.Fprintln(w, Fit("  "+strings.TrimSuffix(line, "\n"), columns))
+		}
+	}
+}
+
+// roomOfLastColumn returns what the other columns leave of a line.
+func roomOfLastColumn(head []string, rows [][]string, line int) int {
 	var widths Columns
 	widths.widen(append(rows, head))
-	last, left := len(head)-1, tableWidth
-	for _, width := range widths[:last] {
-		left -= width + 2
+	for _, width := range widths[:len(head)-1] {
+		line -= width + 2
 	}
+	return line
+}
+
+func wrapLastColumn(w io.Writer, head []string, rows [][]string, room int) {
+	last := len(head) - 1
 	var out [][]string
 	for _, r := range rows {
-		for i, line := range Wrap(r[last], max(minTextWidth, left)) {
+		for i, line := range Wrap(r[last], room) {
 			if i > 0 {
 				r = make([]string, len(head))
 			}
@@ -102,6 +135,26 @@ func WrappedTable(w io.Writer, head []string, rows [][]string) {
 		}
 	}
 	Table(w, head, out)
+}
+
+// backticked matches a command or a rule in a message.
+var backticked = lazyregexp.New("`[^`\n]*`")
+
+// Fit wraps a text for a terminal with this many columns. With 0, the text stays as it is. Words in backticks stay on one line if they fit,
+// so that they can be copied.
+func Fit(text string, columns int) string {
+	if columns == 0 {
+		return text
+	}
+	const glue = "\xff" // no UTF-8 has it
+	columns = max(columns, minTextWidth)
+	text = backticked.ReplaceAllStringFunc(printable.Text(text), func(words string) string {
+		if len(words) > columns-len("  ,") {
+			return words
+		}
+		return strings.ReplaceAll(words, " ", glue)
+	})
+	return strings.ReplaceAll(strings.Join(Wrap(text, columns), "\n"), glue, " ")
 }
 
 // Wrap breaks text at spaces into lines of at most limit bytes, if no word is longer. Lines that continue are indented.

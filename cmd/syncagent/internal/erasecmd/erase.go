@@ -172,6 +172,7 @@ func Publish(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, at record.
 			return published, err
 		}
 		published = true
+		env.IfInterrupted("the erasure has begun, and continues", "repeat the command to complete and confirm it")
 	}
 	return published, nil
 }

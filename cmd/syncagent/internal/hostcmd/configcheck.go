@@ -44,7 +44,7 @@ from starting, joining or writing its files.`,
 }
 
 func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheckOptions) error {
-	cfg, err := config.Check(config.Find(env.ConfigFile))
+	cfg, err := env.CheckConfig()
 	if err != nil {
 		return err
 	}

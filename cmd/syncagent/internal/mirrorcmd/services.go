@@ -27,8 +27,14 @@ root. "syncagent services apply" creates them on all hosts of a group, and --ser
 
 func runServices(ctx context.Context, env *cli.Env, _ []string) error {
 	all, err := unit.ReadAll()
-	if err != nil || len(all) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(all) == 0 {
+		if env.IsRemote() || env.Stdout.IsTerminal() {
+			env.Note("this machine has no services; `syncagent services show` prints those of all groups, and `syncagent hosts` which hosts run them")
+		}
+		return nil
 	}
 	show := []string{"show", "--property=ActiveState", "--value"}
 	for _, s := range all {

@@ -3,6 +3,7 @@ package rolloutcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -94,6 +95,16 @@ func (o *stepOptions) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.probe, "probe", "", "shell `COMMAND` that has to succeed on this host after each step; $SYNCAGENT_HOSTS names the hosts that have the change")
 }
 
+// waysOn returns the hint for a rollout whose command was interrupted.
+func (o *stepOptions) waysOn(prefix string) string {
+	quotedArgs := shell.Quote(prefix) + o.signing.QuotedKeyFlag()
+	hint := fmt.Sprintf("`syncagent rollout continue %[1]s` takes the next steps, `syncagent rollout stop %[1]s` takes the change back", quotedArgs)
+	if o.probe != "" {
+		hint += "\ngive --probe to continue again: it is not remembered"
+	}
+	return hint
+}
+
 // takeSteps drives a rollout to its end.
 func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollout.Status, o stepOptions) error {
 	d := rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note, Warn: env.Warn}
@@ -117,9 +128,7 @@ func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollo
 	case errors.Is(err, rollout.ErrOther):
 		return api.Errorf("error", "%w", err).WithHint("`syncagent rollout status %s` says who", shell.Quote(s.Prefix))
 	case ctx.Err() != nil:
-		quotedArgs := shell.Quote(s.Prefix) + o.signing.QuotedKeyFlag()
-		return api.Errorf("interrupted", "interrupted: the rollout stays where it is").
-			WithHint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", quotedArgs, quotedArgs)
+		return api.Errorf("interrupted", "interrupted: the rollout stays where it is").WithHint("%s", o.waysOn(s.Prefix))
 	}
 	return mayNotWrite(s.Prefix, err)
 }

@@ -120,6 +120,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	}
 	s, err := rollout.Begin(ctx, agent, prefix, agentName(ctx, env), o.Plan, changes)
 	if err != nil {
+		env.IfInterrupted("the rollout may have begun, but no host has the change", o.waysOn(prefix))
 		return mayNotWrite(prefix, err)
 	}
 	return takeSteps(ctx, env, agent, s, o.stepOptions)

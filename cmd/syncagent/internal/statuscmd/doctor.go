@@ -4,7 +4,9 @@ package statuscmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -59,6 +61,10 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 		return compareWith(ctx, env, args[0])
 	}
 	cfg, err := env.LoadConfig(env.ConfigOverrides())
+	noHost := env.ConfigFile == "" && (errors.Is(err, fs.ErrNotExist) || (err == nil && cfg.Network == ""))
+	if noHost && env.IsRemote() && o == (doctorOptions{}) {
+		return diagnoseRemote(ctx, env)
+	}
 	if err != nil {
 		f := cli.Classify(ctx, err)
 		return showFindings(env, []doctor.Finding{{Check: "config", Severity: doctor.SeverityFail, Message: f.Message, Hint: f.Hint}})
@@ -86,6 +92,21 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 	if ctx.Err() != nil {
 		return ctx.Err() // interrupted: the findings are incomplete
 	}
+	return showFindings(env, findings)
+}
+
+// diagnoseRemote is doctor for a machine that is no host, and uses the agent of one.
+func diagnoseRemote(ctx context.Context, env *cli.Env) error {
+	if _, err := env.Dial(); err != nil {
+		return err
+	}
+	limited, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	findings := doctor.DiagnoseRemote(limited, env.Agent(), env.Program.BuildInfo().Version)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	env.Note("this checks the agent of --server; for its files, disk and ports, run `syncagent doctor` on its host")
 	return showFindings(env, findings)
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -237,7 +236,7 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	hosts := r.GetHosts()
 	noteUnreadable(ctx, env, prefix, hosts)
 	cli.ShowEach(env, hosts, cli.MessageJSON, func() {
-		table := cli.ProgressTable{UpTo: apiv1.Stage_STAGE_TRIGGERED, Versions: true, Outputs: true, CauseOnce: env.Stdout.IsTerminal()}
+		table := cli.ProgressTable{UpTo: apiv1.Stage_STAGE_TRIGGERED, Versions: true, Outputs: true, CauseOnce: env.Stdout.IsTerminal(), Width: env.Stdout.Width()}
 		env.PrintHostProgress(ctx, env.Stdout, hosts, table)
 		env.NoteStops(cli.ProblemsOf(hosts))
 	})
@@ -281,14 +280,7 @@ func noteUnreadable(ctx context.Context, env *cli.Env, prefix string, asked []*a
 	if err != nil {
 		return
 	}
-	var names []string
-	for _, host := range policy.Members() {
-		if !slices.ContainsFunc(asked, func(h *apiv1.HostProgress) bool { return h.GetPeerId() == host.Key.String() }) && !policy.May(host.Key, acl.Read, prefix) {
-			names = append(names, host.Alias)
-		}
-	}
-	if len(names) > 0 {
-		slices.Sort(names)
+	if names := cli.NonReaders(policy, prefix, asked); len(names) > 0 {
 		env.Note("not asked: %s: the policy gives no right to read %s", strings.Join(names, ", "), prefix)
 	}
 }

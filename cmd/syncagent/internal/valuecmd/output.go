@@ -24,13 +24,13 @@ type writeJSON struct {
 	Paths   int64  `json:"paths"`
 }
 
-// printWrite prints the version of a write as JSON, and otherwise only on a terminal.
+// printWrite prints the version of a write as JSON, and otherwise only on a terminal, as short as history prints it.
 func printWrite(env *cli.Env, w *apiv1.WriteResponse, done string) {
 	switch {
 	case env.JSON():
 		cli.PrintJSON(env.Stdout, writeJSON{Version: w.GetVersion(), HLC: w.GetHlc(), Paths: w.GetPaths()})
 	case env.Stdout.IsTerminal() && !env.Quiet:
-		fmt.Fprintf(env.Stdout, "%s, version %s\n", done, w.GetVersion())
+		fmt.Fprintf(env.Stdout, "%s, version %s\n", done, cli.ShortVersion(w.GetVersion()))
 	}
 }
 

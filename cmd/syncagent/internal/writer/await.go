@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/shell"
 )
 
 // An agent is asked about one part of the paths at a time. The result must not depend on how they are cut: a host need not read or
@@ -41,11 +42,18 @@ func (w *Writer) AwaitHosts(ctx context.Context) error {
 	w.printWarnings()
 	defer w.own.lines.Close()
 	defer w.unchanged.lines.Close()
+	if w.scope != "" {
+		w.env.IfInterrupted("the change is stored, and goes on to the hosts; only the wait has ended",
+			"`syncagent hosts "+shell.Quote(w.scope)+"` shows how far they are")
+	}
 	if err := w.warnIfDenied(ctx); err != nil {
 		return err
 	}
 	a := awaiting{Writer: w, deadline: time.Now().Add(cmp.Or(w.env.Timeout, waitTime)), reached: map[string]bool{}}
 	err := a.await(ctx)
+	if readsNoPath(err) {
+		return w.withPathHints(ctx, api.ErrorOf(err), nil)
+	}
 	if err == nil && len(a.answered) == 0 {
 		w.warnUnreached(a.unreached)
 	}

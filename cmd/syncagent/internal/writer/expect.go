@@ -1,11 +1,14 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
 )
 
 // --wait is for the state that the user asked for, whoever has written it. A command that is repeated writes nothing, and must still
@@ -81,6 +84,15 @@ func (w *Writer) isOwn(version string) bool {
 func (w *Writer) Expect(path, version string) {
 	if w.Waits() && !w.isOwn(version) {
 		w.unchanged.lines.Add(version + " " + path)
+		w.widenScope(path)
+	}
+}
+
+// widenScope makes the scope of the wait cover a path.
+func (w *Writer) widenScope(to string) {
+	w.scope = cmp.Or(w.scope, to)
+	for w.scope != "/" && !record.Covers(w.scope, to) {
+		w.scope = path.Dir(w.scope)
 	}
 }
 

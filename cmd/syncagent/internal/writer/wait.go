@@ -112,9 +112,9 @@ func (w *Writer) askOnce(ctx context.Context, question *apiv1.WaitRequest, timeo
 func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named []string, what string) error {
 	rows, outputs := cutOutputs(r.GetHosts())
 	if !w.env.JSON() {
-		table := cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: w.env.StderrIsTerminal()}
+		table := cli.ProgressTable{UpTo: w.wait.GetStage(), CauseOnce: w.env.StderrIsTerminal(), Width: w.env.StderrWidth()}
 		w.env.PrintHostProgress(ctx, w.env.Stderr, rows, table)
-		outputs.print(w.env.Stderr)
+		outputs.print(w.env.Stderr, table.Width)
 	}
 	reason := "" // of a host that waits for something other than its wave
 	var lacking, failed, idle, heldBack []string
@@ -178,6 +178,9 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, named [
 			"a host runs those of a services file only after `syncagent services enable`"
 	}
 	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))
+	if unmirrored || (len(idle) > 0 && len(named) > 0) {
+		return w.withPathHints(ctx, f, r.GetHosts())
+	}
 	return f
 }
 

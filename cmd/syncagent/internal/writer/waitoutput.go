@@ -47,9 +47,9 @@ func (all outputs) with(host, text string) outputs {
 	return append(all, output{host, text})
 }
 
-func (all outputs) print(w io.Writer) {
+func (all outputs) print(w io.Writer, width int) {
 	for _, o := range all {
-		fmt.Fprintln(w, printable.Text(fmt.Sprintf("output on %s: %s", o.host, o.text)))
+		fmt.Fprintln(w, cli.Fit(printable.Text(fmt.Sprintf("output on %s: %s", o.host, o.text)), width))
 	}
 }
 

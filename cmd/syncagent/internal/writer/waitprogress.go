@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
@@ -57,8 +58,9 @@ type waitLine struct {
 	inWaves bool // an earlier look has seen a step
 }
 
-// text says what the hosts do. It then counts those at the awaited stage and at each earlier one that is not complete. If nothing is known
-// of their work, it names those that are not there. The host that has got furthest comes first: in waves, the others wait for it.
+// text names the hosts that have failed, and says what the others do: a narrow terminal cuts off the rest. It then counts the hosts at the
+// awaited stage and at each earlier one that is not complete. If nothing is known of their work, it names those that are not there. The
+// host that has got furthest comes first: in waves, the others wait for it.
 func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) string {
 	named, goal := question.GetHosts(), question.GetStage()
 	hosts := slices.DeleteFunc(slices.Clone(all), func(h *apiv1.HostProgress) bool {
@@ -92,12 +94,13 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 			pending = append(pending, h.GetName())
 		}
 	}
-	parts := l.work(all, goal)
-	explained := len(parts) > 0
-	parts = append(parts, strings.Join(counts, ", "))
+	var parts []string
 	if len(failed) > 0 {
 		parts = append(parts, "failed: "+cli.Some(failed))
 	}
+	work := l.work(all, question)
+	explained := len(work) > 0
+	parts = append(append(parts, work...), strings.Join(counts, ", "))
 	if len(pending) > 0 && !explained {
 		parts = append(parts, "pending: "+cli.Some(pending))
 	}
@@ -107,15 +110,15 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 // waveReason takes apart the reason of a host that waits for its wave. Hosts send it only as text.
 var waveReason = lazyregexp.New(`^` + progress.WaitsForTurn + `: (.*?) \((step \d+ of \d+), `)
 
-// work says what the wait is for, in up to two parts: a reason of a mirror's own, and the step of the waves with its host. They begin the
-// line, because a narrow terminal cuts off its end. Hosts that were not named count too: one of them may be the canary.
-func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []string) {
+// work says what the wait is for, in up to two parts: a reason of a mirror's own, and the step of the waves with its host. Hosts
+// that were not named count too: one of them may be the canary.
+func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) (parts []string) {
 	var reason, step, waitsFor string
 	var busy []*apiv1.HostProgress
 	stuck := false // a host has a reason not to be busy, so further steps may follow
 	for _, h := range hosts {
 		switch {
-		case h.GetStage() >= goal || h.GetUnmirrored():
+		case h.GetStage() >= question.GetStage() || h.GetUnmirrored():
 		case h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED:
 			busy = append(busy, h)
 		default:
@@ -131,7 +134,7 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []
 		parts = append(parts, reason)
 	}
 	l.inWaves = l.inWaves || step != ""
-	doing := cmp.Or(describeBusy(busy), waitsFor)
+	doing := cmp.Or(describeBusy(busy, question), unlessPassed(waitsFor, hosts))
 	switch {
 	case doing == "":
 		return parts
@@ -143,8 +146,19 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, goal apiv1.Stage) (parts []
 	return append(parts, doing)
 }
 
+// unlessPassed returns what a waiting host says about the one before it, unless that one has passed: the reason is older than its answer.
+func unlessPassed(waitsFor string, hosts []*apiv1.HostProgress) string {
+	name, _, _ := strings.Cut(waitsFor, " ")
+	for _, h := range hosts {
+		if h.GetName() == name && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED && h.GetError() == "" {
+			return name + " has passed"
+		}
+	}
+	return waitsFor
+}
+
 // describeBusy names the host that has got furthest, and counts the others that do the same.
-func describeBusy(hosts []*apiv1.HostProgress) string {
+func describeBusy(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) string {
 	if len(hosts) == 0 {
 		return ""
 	}
@@ -152,6 +166,10 @@ func describeBusy(hosts []*apiv1.HostProgress) string {
 	first := slices.MaxFunc(hosts, func(a, b *apiv1.HostProgress) int { return cmp.Compare(doingOf(a), doingOf(b)) })
 	doing := doingOf(first)
 	word := api.EnumWord(doing.Descriptor(), doing.Number())
+	ofServices := slices.ContainsFunc(question.GetPaths(), func(path string) bool { return record.Covers(api.ServicesPrefix, path) })
+	if ofServices && doing == apiv1.MirrorActivity_DOING_RELOADING { // the command of that mirror is the whole trial
+		word = "trying the services"
+	}
 	alike := slices.DeleteFunc(slices.Clone(hosts), func(h *apiv1.HostProgress) bool { return doingOf(h) != doing })
 	if len(alike) == 1 {
 		return first.GetName() + " is " + word

@@ -34,7 +34,7 @@ func TestWaitText(t *testing.T) {
 	}
 	for want, question := range map[string]*apiv1.WaitRequest{
 		"stored 5/6; pending: off": {Stage: stored},
-		"stored 5/6, mirrored 2/5, triggered 1/5; failed: bad; pending: canary, next, off": {Stage: triggered},
+		"failed: bad; stored 5/6, mirrored 2/5, triggered 1/5; pending: canary, next, off": {Stage: triggered},
 		"mirrored 2/2": {Stage: mirrored, Hosts: []string{"3", "4"}},
 		"mirrored 2/3, triggered 1/3; pending: canary, next": {Stage: triggered, Hosts: []string{"2", "3", "4"}},
 	} {
@@ -62,12 +62,22 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 		{[]*apiv1.HostProgress{busy("web1", reloading), done}, "web1 is reloading; mirrored 1/2, triggered 1/2"},
 		{[]*apiv1.HostProgress{waits("web1", tries), busy("web3", probing)}, "step 1 of 2: web3 is probing; mirrored 0/2, triggered 0/2"},
 		{[]*apiv1.HostProgress{waits("web1", tries), {Name: "web3", Stage: stored}}, "step 1 of 2: web3 is trying it; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", tries), done}, "step 1 of 2: web3 has passed; mirrored 1/2, triggered 1/2"},
 		{[]*apiv1.HostProgress{waits("web1", "web2 holds the lock"), busy("web2", reloading)}, "web1: web2 holds the lock; web2 is reloading; mirrored 0/2, triggered 0/2"},
 		{[]*apiv1.HostProgress{busy("web1", probing), busy("web2", probing), done}, "last step: web1 and 1 more are probing; mirrored 1/3, triggered 1/3"},
 	} {
 		if got := line.text(&apiv1.WaitRequest{Stage: triggered}, look.hosts); got != look.want {
 			t.Errorf("%q, want %q", got, look.want)
 		}
+	}
+}
+
+func TestWaitTextCallsATrialOfServicesNoReload(t *testing.T) {
+	host := &apiv1.HostProgress{Name: "web1", Stage: mirrored, Activity: &apiv1.MirrorActivity{Doing: apiv1.MirrorActivity_DOING_RELOADING}}
+	question := &apiv1.WaitRequest{Stage: triggered, Paths: []string{api.ServicesPrefix + "/@web"}}
+	const want = "web1 is trying the services; triggered 0/1"
+	if got := new(waitLine).text(question, []*apiv1.HostProgress{host}); got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
 

@@ -60,6 +60,7 @@ type Writer struct {
 	wait      *apiv1.WaitRequest // nil without --wait
 	own       expected           // the writes of this command
 	unchanged expected           // see Expect
+	scope     string             // the longest prefix that covers the paths of both; empty: there are none
 	awaited   []string           // the IDs of the hosts that have confirmed something in Await
 	result    result             // of Await
 	warnings  warnings
@@ -213,6 +214,9 @@ func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 	w.Written += len(ops)
 	if w.wait != nil {
 		w.own.addWrite(r.GetVersion(), ops)
+		for _, op := range ops {
+			w.widenScope(op.GetDelete().GetPath() + op.GetPut().GetPath())
+		}
 	}
 	w.warnings.add(r, ops)
 	if w.OnWrite != nil {
