@@ -49,7 +49,8 @@ func TestHandover(t *testing.T) {
 			then:   "web4: syncagent get /conf/a | grep kept\nweb2: syncagent get /conf/b | grep invited",
 		},
 		example{
-			begins: "syncagent acl log", on: "web2", with: map[string]string{"$EDITOR policy.txt": `sed -i -e '/^me .\(one\|two\) /d' -e '/^serial/a me /one read\nme /two read' policy.txt`},
+			begins: "syncagent acl log", on: "web2",
+			with: map[string]string{"syncagent acl edit": `EDITOR="sed -i -e '/^me .\(one\|two\) /d' -e '/^serial/a me /one read\nme /two read'" syncagent acl edit`},
 			before: `lab: for host in web2 web4; do install -m 600 /mnt/web2/root/root/new.key /mnt/$host/root/root/admin.key; done
 				web2: syncagent peers pause; ` + adds("me /one read") + `
 				web4: ` + adds("me /two read") + `

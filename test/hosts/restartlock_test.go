@@ -51,9 +51,9 @@ func TestRestartLock(t *testing.T) {
 	r := network(t, 3, 0)
 	readGuide(r)
 	allHealthy := onEach(threeHosts, healthy)
-	apply := typedAgain(t, lockPage, "syncagent services show")
+	apply := typedAgain(t, lockPage, "syncagent services edit")
 	edit := func(script string) {
-		r.run("admin", "cat >edit.sh <<'EDIT'\n"+script+"\nEDIT\nEDITOR='sh edit.sh'\n"+strings.Replace(apply, "--wait all", "--wait all --timeout 5m", 1))
+		r.run("admin", "cat >edit.sh <<'EDIT'\n"+script+"\nEDIT\nexport EDITOR='sh edit.sh'\n"+strings.Replace(apply, "--wait all", "--wait all --timeout 5m", 1))
 	}
 	r.read(lockPage,
 		example{begins: "apt install", on: threeHosts, with: map[string]string{"apt install": "dpkg -s"}},
