@@ -64,6 +64,7 @@ func TestRecipes(t *testing.T) {
 	for _, p := range chosen {
 		step(p.name, func() { p.read(r) })
 	}
+	step("looking at the fleet", func() { lookAtFleet(r) })
 	step("adding hosts", func() { addHosts(r) })
 
 	r.run("admin", "sed -i s/welcome/last/ nginx/conf.d/site.conf; syncagent import nginx /config/nginx --wait all --for triggered")

@@ -55,11 +55,17 @@ var (
 // read types all blocks of a document.
 func (r *reader) read(file string, examples ...example) {
 	r.t.Helper()
+	r.readText(file, textOf(r.t, file), examples)
+}
+
+// textOf returns the text of a document.
+func textOf(t *testing.T, file string) string {
+	t.Helper()
 	text, err := os.ReadFile("../../" + file)
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
-	r.readText(file, string(text), examples)
+	return string(text)
 }
 
 // readText types all blocks of a text, which is a document or a part of it.
@@ -109,11 +115,7 @@ func (r *reader) readText(file, text string, examples []example) {
 // blocksOf returns the text of all blocks of a document.
 func blocksOf(t *testing.T, file string) (blocks []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../" + file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range fences.FindAllStringSubmatch(string(text), -1) {
+	for _, block := range fences.FindAllStringSubmatch(textOf(t, file), -1) {
 		blocks = append(blocks, block[2])
 	}
 	return blocks
