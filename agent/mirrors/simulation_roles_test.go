@@ -57,6 +57,24 @@ func TestG14_HostVouchesOnlyForValuesThatItHasRun(t *testing.T) {
 	}, hostKind{template: true, rollback: true}, hostKind{template: true, service: true})
 }
 
+func TestG14_NewHostTakesNoStoppedValueFromHostsThatIgnoreIt(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		const shows, ignores = `{{ key "/default" }}`, `{{ $ignored := key "/default" }}`
+		for i, edit := range []string{shows, ignores, ignores, shows} {
+			w.hosts[i].edit = edit
+		}
+		write(w.t, w.store, crdtstore.Op{Path: "/default", Value: []byte("default=good")})
+		w.bootAllButLast()
+		write(w.t, w.store, crdtstore.Op{Path: "/default", Value: []byte("default=bad")})
+		time.Sleep(simSettle)
+		w.boot(w.hosts[3])
+		time.Sleep(simSettle)
+		w.wantBadOn(1)
+		w.wantStatus(w.hosts[3], w.hosts[0].state(), "stopped it")
+	}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
+}
+
 func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {

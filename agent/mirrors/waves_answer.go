@@ -98,7 +98,11 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return s.explain(q.GetWhy(), mayRead), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
-		runs := answerFill(s.alike(q.GetWaves(), nil), q, mayRead)
+		witnesses, err := s.witnessesFor(q, mayRead)
+		if err != nil {
+			return nil, err
+		}
+		runs := answerFill(witnesses, q, mayRead)
 		runs.Behind = s.waves.forOtherHosts(runs.GetBehind())
 		return s.waves.memory.withStop(s.o.Store, runs, q, mayRead)
 	}

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -207,6 +208,34 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 		return nil, nil
 	}
 	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(readable, p.Path) }), report
+}
+
+// witnessesFor returns the mirrors that answer running. A template that a stopped change has not altered is none, unless it holds something
+// back: its last good text has the newest values, but no command has seen them.
+func (s *Set) witnessesFor(q *apiv1.WaveQuestion, mayRead func(path string) bool) ([]state, error) {
+	mirrors := s.alike(q.GetWaves(), nil)
+	var stopped []progress.PathVersion
+	for _, one := range s.waves.memory.get(ofHost).Stops {
+		if slices.Equal(one.Steps, q.GetWaves()) && one.Tests&q.GetTests()&testsTemplate != 0 {
+			stopped = append(stopped, one.Change.list()...)
+		}
+	}
+	var paths []string
+	for _, p := range stopped {
+		paths = append(paths, p.Path)
+	}
+	stored, err := storedAt(s.o.Store, paths)
+	stopped = slices.DeleteFunc(stopped, func(p progress.PathVersion) bool {
+		return stored[p.Path].version != p.Version || !record.AnyCovers(q.GetPrefixes(), p.Path) || !mayRead(p.Path)
+	})
+	if err != nil || len(stopped) == 0 {
+		return mirrors, err
+	}
+	altered := map[string]bool{} // by the name of the gate
+	for _, m := range s.alike(q.GetWaves(), stopped) {
+		altered[m.gate.dir] = slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored && !f.SameText })
+	}
+	return slices.DeleteFunc(mirrors, func(m state) bool { return len(m.good.behind) == 0 && !altered[m.gate.dir] }), nil
 }
 
 // answerFill answers running, for the mirrors of the same kind that work. The answer is partial if they do not cover the prefixes.
