@@ -64,9 +64,22 @@ type trial struct {
 	faults  []string
 }
 
+// lawEditor adds a comment to a policy or a services file, and replaces a value.
+const lawEditor = `edit() {
+	case $1 in
+	*/policy.txt) echo "# edited" >>"$1" ;;
+	*/services.yaml) [ -s "$1" ] || echo '"@web": {}' >"$1"; echo "# edited" >>"$1" ;;
+	*) printf changed >"$1" ;;
+	esac
+}; edit`
+
 func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
 	testslow.Mark(t)
-	t.Setenv("VISUAL", `edit() { case $1 in */policy.txt | */services.yaml) echo "# edited" >>"$1" ;; *) printf changed >"$1" ;; esac; }; edit`)
+	t.Setenv("VISUAL", lawEditor)
+	temp, err := os.MkdirTemp("", "") // for the texts of refused edits; the name of the test would be too long for the sockets there
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(temp)) })
+	t.Setenv("TMPDIR", temp)
 	for _, s := range situations {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
