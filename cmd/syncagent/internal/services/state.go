@@ -49,7 +49,7 @@ type memory struct {
 
 	// Signed files, all of which were verified.
 	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
-	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
+	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked; the play of docs/joining.md looks for this key
 
 	// The groups for which that file has worked. It may be stopped for another one, so a host that enters a group waits for that group's
 	// copy.
