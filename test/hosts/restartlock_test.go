@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"syncagent/internal/testslow"
@@ -13,7 +14,9 @@ import (
 const (
 	lockPage = "docs/restart-lock.md"
 	healthy  = "curl -fsS http://localhost:2381/health"
-	etcdctl  = "etcdctl --cacert /root/tls/ca.crt --cert /root/tls/tls.crt --key /root/tls/tls.key --endpoints https://web1:2379,https://web2:2379,https://web3:2379"
+	// statusSays searches the status for a text. The table wraps its lines.
+	statusSays = `syncagent status | tr -s ' \n' ' ' | grep`
+	etcdctl    = "etcdctl --cacert /root/tls/ca.crt --cert /root/tls/tls.crt --key /root/tls/tls.key --endpoints https://web1:2379,https://web2:2379,https://web3:2379"
 )
 
 // recordRestarts has systemd note when etcd goes down and is up again. A pause makes each start slow enough for restarts to overlap.
@@ -91,15 +94,63 @@ func TestRestartLock(t *testing.T) {
 	r.each(onEach(threeHosts, "cmp before.crt /etc/etcd/tls/tls.crt"), func(name, script string) string { return r.host(name).soon(script) })
 	wantRestarts(r, "a failed rollout", 4)
 
+	loseAMember(r)
+
 	r.run("web1", "touch /run/enough")
 	r.host("web1").soon("! systemctl is-active client")
 	r.run("web1", "if [ -e /run/lost ]; then cat /run/lost; exit 1; fi")
 	r.run("web1", etcdctl+" get --prefix --keys-only key >stored; test -s /run/written; ! grep -vxFf stored /run/written")
 }
 
-// wantRestarts waits until the lock is idle. It fails if two members were down together since the last call, or too few have restarted.
+// loseAMember stops etcd on web3 after the first step of a rollout, which therefore goes back on web1. It also changes the mode of
+// web2's key. Both must keep running until web3 is back.
+func loseAMember(r *reader) {
+	r.t.Helper()
+	const (
+		invocation = "systemctl show -P InvocationID etcd"
+		keyMode    = "stat -c %a /etc/etcd/tls/tls.key"
+	)
+	var said string
+	var failed error
+	var rollout sync.WaitGroup
+	defer rollout.Wait()
+	admin := r.host("admin")
+	r.run("admin", "sh issue.sh")
+	rollout.Go(func() {
+		said, failed = admin.run("syncagent rollout start /etcd --from etcd --steps web1,web2,web3 --hold 20s 2>&1 && exit 1 || test $? = 6")
+	})
+	r.host("web1").soon("grep up /run/restarts && syncagent ls /locks/etcd --values | grep 'web1.*idle$'")
+	r.run("web3", "systemctl stop etcd")
+	running := map[string]string{"web1": r.run("web1", invocation), "web2": r.run("web2", invocation)}
+	r.run("web2", keyMode+" >mode; chmod 666 /etc/etcd/tls/tls.key")
+	rollout.Wait()
+	if failed != nil || !strings.Contains(said, "has not loaded its files yet") {
+		r.t.Fatalf("want exit code 6, and a warning about web1: %v\n%s", failed, said)
+	}
+	r.host("web1").soon("cmp before.crt /etc/etcd/tls/tls.crt")
+	r.host("web2").soon(keyMode + " | cmp - mode")
+	for name := range running {
+		r.host(name).soon(statusSays + " 'its check fails'")
+	}
+	for name, before := range running {
+		if r.run(name, healthy+" >/dev/null; "+invocation) != before {
+			r.t.Fatalf("%s has restarted while web3 was down", name)
+		}
+	}
+
+	r.run("web3", "systemctl start etcd")
+	for name, before := range running {
+		r.host(name).soon(invocation + " | grep -vxF " + strings.TrimSpace(before))
+	}
+	wantRestarts(r, "the return of a member", 4)
+}
+
+// wantRestarts waits until no command is left. It fails if two members were down together since the last call, or too few have restarted.
 func wantRestarts(r *reader, cause string, atLeast int) {
 	r.t.Helper()
+	for name := range strings.FieldsSeq(threeHosts) { // the lock is also idle while a command waits for its check
+		r.host(name).soon("! " + statusSays + " 'restart lock'")
+	}
 	r.host("admin").soon("syncagent ls /locks/etcd --values | grep -c 'idle$' | grep -x 3")
 	type event struct {
 		at   int64
