@@ -23,7 +23,7 @@ import (
 //	after a confirmation                                      the same, board.mayUndo and Mirror.SkipCheck
 //	after a trial of new settings was taken back              StateDir.Owe
 
-// lockCheck applies that rule in a session. Without a lock it lets every command start.
+// lockCheck applies that rule in a session. A nil one, or one without a lock, lets every command start.
 type lockCheck struct {
 	site
 	commands *commands
@@ -33,7 +33,7 @@ type lockCheck struct {
 
 // mayRun reports whether Options.Trial may start outside of a trial. If not, a later pass asks again.
 func (lc *lockCheck) mayRun(ctx context.Context, paths []string) bool {
-	if lc.lock == nil {
+	if lc == nil || lc.lock == nil {
 		return true
 	}
 	if lc.lock.check.pauses() {
@@ -101,7 +101,7 @@ func (lc *lockCheck) serveTriggers(ctx context.Context) {
 }
 
 // applies reports whether commands need the check.
-func (lc *lockCheck) applies() bool { return lc.lock != nil && lc.lock.check != nil }
+func (lc *lockCheck) applies() bool { return lc != nil && lc.lock != nil && lc.lock.check != nil }
 
 // beforePlan ends the clearance of commands that have succeeded. The lock may stay for the next step, but the check is old by then.
 func (lc *lockCheck) beforePlan() {
