@@ -14,21 +14,29 @@ import (
 // ByLease reports whether a file, which the caller has opened for reading, is open for writing anywhere. The kernel grants a lease for
 // reading only if it is not. Network file systems refuse leases for other reasons.
 func ByLease(f *os.File) (open, known bool) {
-	var at unix.Statfs_t
+	if !IsLocal(f) {
+		return false, false
+	}
 	fd := f.Fd()
-	if unix.Fstatfs(int(fd), &at) != nil {
-		return false, false
-	}
-	switch uint32(at.Type) {
-	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
-		return false, false
-	}
 	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_RDLCK)
 	if err == nil {
 		_, err = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_UNLCK)
 		return false, err == nil
 	}
 	return true, errors.Is(err, unix.EAGAIN)
+}
+
+// IsLocal reports whether a file is known to be on neither NFS nor SMB.
+func IsLocal(f *os.File) bool {
+	var at unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &at) != nil {
+		return false
+	}
+	switch uint32(at.Type) {
+	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
+		return false
+	}
+	return true
 }
 
 // Open is ByLease for a process that reads a file again and again. Where it gets no lease, it knows of the programs that have written

@@ -70,16 +70,29 @@ func (w *staleWriters) during(files *tree.Tree, i plan.Item, change func() error
 	if w == nil || i.OnDisk.Kind != plan.Regular {
 		return change()
 	}
-	f, unreadable := files.OpenFile(i.Path)
-	err := change()
-	if unreadable != nil {
-		return err
+	f := openLocal(files, i.Path)
+	if f == nil {
+		return change()
 	}
-	local, isLocal := f.(*os.File)
-	if err != nil || !isLocal || !w.keep(oldFile{i.Path, local}) {
+	err := change()
+	if err != nil || !w.keep(oldFile{i.Path, f}) {
 		_ = f.Close() // opened for reading
 	}
 	return err
+}
+
+// openLocal opens a file of a local disk, and returns nil for any other. Those must not be open during their change, because SMB
+// refuses to replace an open file. Their writers are not reported anyway.
+func openLocal(files *tree.Tree, path string) *os.File {
+	f, err := files.OpenFile(path)
+	if err != nil {
+		return nil
+	}
+	if local, ok := f.(*os.File); ok && writing.IsLocal(local) {
+		return local
+	}
+	_ = f.Close() // opened for reading
+	return nil
 }
 
 // keep takes over an old file if it has a writer, and reports whether it did.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -225,6 +226,65 @@ func TestIncomingChangesDoNotWaitForOpenFiles(t *testing.T) {
 	m.settle = time.Hour // whatever waits fails the test
 	b.start(m)
 	eventually(t, "the change", func() bool { return maps.Equal(b.treeOrNothing(), map[string]string{"list": "new"}) })
+}
+
+// shareDisk is like SMB in its root: it grants no leases, swaps no files, and renames nothing over a file that is open.
+type shareDisk struct {
+	fsys.OS
+	open *sync.Map // has the names of the open files, by *shareFile
+}
+
+type shareDir struct {
+	fsys.Dir
+	open *sync.Map
+}
+
+type shareFile struct {
+	fsys.File
+	open *sync.Map
+}
+
+func (d shareDisk) OpenDir(path string) (fsys.Dir, error) {
+	dir, err := d.OS.OpenDir(path)
+	return shareDir{dir, d.open}, err
+}
+
+func (d shareDir) Open(name string, flag int, mode fs.FileMode) (fsys.File, error) {
+	f, err := d.Dir.Open(name, flag, mode)
+	if err != nil || flag&(os.O_WRONLY|os.O_RDWR) != 0 {
+		return f, err
+	}
+	opened := &shareFile{f, d.open}
+	d.open.Store(opened, name)
+	return opened, nil
+}
+
+func (f *shareFile) Close() error {
+	f.open.Delete(f)
+	return f.File.Close()
+}
+
+func (shareDir) Exchange(string, fsys.Dir, string) error { return errors.ErrUnsupported }
+
+func (d shareDir) Link(name string, _ fsys.Dir, as string) error { return d.Dir.Link(name, d.Dir, as) }
+
+func (d shareDir) Rename(name string, _ fsys.Dir, as string) error {
+	for _, open := range d.open.Range {
+		if open == as {
+			return &fs.PathError{Op: "renameat", Path: as, Err: syscall.EACCES}
+		}
+	}
+	return d.Dir.Rename(name, d.Dir, as)
+}
+
+func TestFileIsReplacedOnADiskThatProtectsOpenFiles(t *testing.T) {
+	t.Parallel()
+	b := publishedBench(t, ModeBoth)
+	b.src.write(put("/p/list", "new"))
+	m := b.twoWay()
+	m.disk = shareDisk{open: new(sync.Map)}
+	must(t, m.Once(t.Context()))
+	b.expect(map[string]string{"list": "new", "other": "1"})
 }
 
 func TestLaterValueReplacesAnEmptiedOpenFile(t *testing.T) {
