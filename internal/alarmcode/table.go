@@ -348,8 +348,8 @@ var (
 	MirrorIncomplete = define(Kind{
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
 		Means: "some files of a mirror or template are not up to date",
-		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered; some paths cannot be written; or" +
-			" files were edited locally, and the mirror only reports drift",
+		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered; some paths cannot be written;" +
+			" a published directory cannot be read; or files were edited locally, and the mirror only reports drift",
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
