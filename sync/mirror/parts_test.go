@@ -148,7 +148,7 @@ func TestCheckerRefusesOrPasses(t *testing.T) {
 		b := newPartBench(t, Options{Check: []string{"check"}, CheckInPlace: true})
 		c := &checker{
 			site: b.at, ledger: b.ledger, commands: b.commands(func() bool { return passes }),
-			stepper: step.New(step.Options{Journal: b.at.j}), board: b.board,
+			stepper: step.New(step.Options{Journal: b.at.j}), board: b.board, lockCheck: &lockCheck{},
 		}
 		must(t, c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}}))
 		refusal, tests := b.at.j.Summary().RefusedPart, b.ledger.takeTested().Tests
@@ -170,7 +170,7 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 	rb := &rollback{
 		pruner: &pruner{placer: &placer{}},
 		site:   b.at, ledger: b.ledger, commands: run, stepper: stepper,
-		loader:   &loader{site: b.at, commands: run, backlog: &backlog{site: b.at, arrivals: &arrivals{}, stepper: stepper}},
+		loader:   &loader{site: b.at, commands: run, lockCheck: &lockCheck{}, backlog: &backlog{site: b.at, arrivals: &arrivals{}, stepper: stepper}},
 		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at}},
 	}
 	b.write("a", "good")
