@@ -26,9 +26,10 @@ func isShuttingDown(ctx context.Context) bool {
 	return strings.TrimSpace(string(state)) == "stopping"
 }
 
-// reportShutdown gives Report the time to say that the host stops, if it does. Ended is closed when Report has returned.
+// reportShutdown gives Report the time to say that the host stops, if it does. Ended is closed when Report has returned. A mirror that
+// signs off is not expected back, and must get to say that instead.
 func (one *Mirror) reportShutdown(ctx context.Context, ended <-chan struct{}) {
-	if ctx.Err() == nil || endedOnPurpose(ctx) || !isShuttingDown(ctx) {
+	if ctx.Err() == nil || endedOnPurpose(ctx) || one.signsOff || !isShuttingDown(ctx) {
 		return
 	}
 	one.hostStops.Store(true)

@@ -20,18 +20,19 @@ func TestServiceSaysThatItsHostStopsOnlyIfSystemdSaysSo(t *testing.T) {
 	for _, c := range []struct {
 		invocation, state string
 		end               error
-		says              bool
+		signsOff, says    bool
 	}{
-		{"1", "stopping", context.Canceled, true},
-		{"1", "degraded", context.Canceled, false},
-		{"1", "stopping", interrupt.ErrSignal, false},
-		{"", "stopping", context.Canceled, false},
+		{"1", "stopping", context.Canceled, false, true},
+		{"1", "stopping", context.Canceled, true, false},
+		{"1", "degraded", context.Canceled, false, false},
+		{"1", "stopping", interrupt.ErrSignal, false, false},
+		{"", "stopping", context.Canceled, false, false},
 	} {
 		t.Setenv("INVOCATION_ID", c.invocation)
 		t.Setenv("STATE", c.state)
 		ctx, end := context.WithCancelCause(t.Context())
 		end(c.end)
-		var one Mirror
+		one := Mirror{signsOff: c.signsOff}
 		one.reportShutdown(ctx, reported)
 		if one.hostStops.Load() != c.says {
 			t.Errorf("%+v: it says the opposite", c)
