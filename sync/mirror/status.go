@@ -291,7 +291,7 @@ func (s *session) notes() (notes []string) {
 	}
 	if stopped := s.gate.StoppedAside(); len(stopped) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(stopped)))
-		notes = append(notes, fmt.Sprintf("%d later values with a TTL are stopped, too, first %s: %s", len(stopped), first, stopped[first]))
+		notes = append(notes, fmt.Sprintf("%d later values are stopped, too, first %s: %s", len(stopped), first, stopped[first]))
 	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)

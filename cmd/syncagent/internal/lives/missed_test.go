@@ -157,5 +157,34 @@ func TestG14_MissedRolloutKeepsItsWavesBesideAStoppedChange(t *testing.T) {
 		if n := s.refusing("first picky") + s.refusing("firstpicky"); n != 1 {
 			s.t.Errorf("%d shops have loaded the certificate that they refuse, want one", n)
 		}
+		before := s.refusing("picky")
+		s.hub.run("put", "/app/file", "repaired")
+		s.wantWords("repaired old legacy", s.shops[1:]...)
+		if s.refusing("picky") > before {
+			s.t.Error("after the repair, another shop has loaded that certificate")
+		}
+		for _, h := range s.shops[1:] {
+			if status := h.try("status").stdout; strings.Contains(status, "TTL") {
+				s.t.Errorf("%s takes the rollout for a value with a TTL:\n%s", h.name, status)
+			}
+		}
+	})
+}
+
+// The shops have also missed a good write that the rollout needs. That write waits with the stopped change, so they refuse the rollout.
+func TestG13_MissedRolloutIsTriedAgainAfterTheRepair(t *testing.T) {
+	withApp(t, []string{"mirror with waves", "template with waves"}, func(s *sites) {
+		for _, h := range s.shops[1:] {
+			h.stop()
+		}
+		s.hub.run("put", "/app/legacy", "module")
+		s.wantWords("first old module", s.shops[0])
+		s.rollOutOnTheFirstShop(map[string]string{"file.crt": "needs", "legacy": "module"})
+		s.hub.run("put", "/app/file", "bad")
+		s.wantWords("first needs module", s.shops[0])
+		s.startOtherShops()
+		s.wantWords("first old legacy", s.shops[1:]...)
+		s.hub.run("put", "/app/file", "repaired")
+		s.wantWords("repaired needs module", s.shops...)
 	})
 }

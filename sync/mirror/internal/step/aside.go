@@ -61,7 +61,7 @@ func (s *Stepper) RefusedWithTTL() (paths []string) {
 		return nil
 	}
 	for path, v := range s.o.Journal.Stop().Values {
-		if v == (journal.StoppedValue{}) {
+		if v == (journal.StoppedValue{}) && !s.plan.missed[path] {
 			paths = append(paths, path)
 		}
 	}
@@ -188,6 +188,8 @@ func stoppedAlone(stop journal.Stop, d difference) (journal.StoppedValue, bool) 
 
 // setAside takes the values out of the change that do not wait for it.
 func (s *Stepper) setAside(ctx context.Context, all *parts) error {
+	missed, _ := partition(all.differences, func(d difference) bool { return d.missed })
+	s.plan.missed = pathsOf(missed)
 	stop := s.o.Journal.Stop()
 	if !stop.On {
 		return nil
@@ -239,6 +241,7 @@ func (s *Stepper) succeed(before journal.Stop, aside []difference) (stop journal
 	stopped, _ := partition(aside, func(d difference) bool {
 		v, ok := stoppedAlone(before, d)
 		due := v.Refusal.Commands != s.digestCommands() || (v.Refusal.Retry && s.retry)
+		due = due || d.missed // the rollout may have needed a write that has waited with the stopped change
 		return ok && (v.Held != "" || !due)
 	})
 	stop = journal.Stop{On: len(stopped) > 0, Values: map[string]journal.StoppedValue{}}

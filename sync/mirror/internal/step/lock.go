@@ -12,6 +12,8 @@ import (
 type planFacts struct {
 	confirmed bool // an operator has forced its change
 	urgent    bool // the text of its composed file takes a value back
+
+	missed map[string]bool // the source's paths at which it has a rollout that this host has missed
 }
 
 // IsUrgent reports whether the files of the step under way change without waiting for the lock. That holds for a forced step, for a first
