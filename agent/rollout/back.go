@@ -1,18 +1,20 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
 
 // AwaitWayBack waits a moment for the hosts of a rollout that was taken back. Then it warns of each host whose application may still run
-// the change, because its command waits for a restart lock or for its check.
+// the change: its command waits for a restart lock or for its check, or something holds up its old files, as the check of a template can.
 func (d *Steps) AwaitWayBack(ctx context.Context, s *Status) {
 	d.waitShown(ctx, s)
 	hosts, _, _ := d.hosts(ctx, s.Prefix) // the rollout has ended either way
 	for _, h := range hosts {
-		if h.waiting != "" && slices.Contains(s.Hosts, h.ID) {
-			d.warnOnce(h.Name + " has not loaded its files yet: " + h.waiting)
+		why := cmp.Or(h.waiting, h.Why)
+		if h.Known && why != "" && slices.Contains(s.Hosts, h.ID) {
+			d.warnOnce(h.Name + " has not loaded its files yet: " + why)
 		}
 	}
 }

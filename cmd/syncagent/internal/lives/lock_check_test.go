@@ -93,6 +93,27 @@ func TestG17_RolloutGoesBackWhileAMemberIsDown(t *testing.T) {
 	})
 }
 
+// The check of a template also judges the way back, so the file itself waits.
+func TestG17_RolloutOfATemplateGoesBackWhileAMemberIsDown(t *testing.T) {
+	withCluster(t, lockForm{asks: true, rollback: true, shared: true, template: true}, func(c *cluster) {
+		ended := make(chan result)
+		go func() {
+			ended <- c.depot.try("rollout", "start", "/app", "--from", c.tree("second"), "--steps", "a,b,all", "--hold", "20s")
+		}()
+		c.awaitLoaded("second", c.a)
+		c.crash(c.c)
+		c.forget()
+		r := <-ended
+		c.wantText(r, "taken back", "a has not loaded its files yet")
+		if c.says(r, "b has not loaded") {
+			c.t.Errorf("the host that has refused the change is named too: %v", r)
+		}
+		c.wantRestarts()
+		must(c.t, os.Remove(filepath.Join(c.c.dir, "down")))
+		c.awaitLoaded("first", c.members...)
+	})
+}
+
 func TestG17_ExpirySkipsTheCheckAlsoAfterARestart(t *testing.T) {
 	bothForms(t, lockForm{asks: true, rollback: true}, func(c *cluster) {
 		c.depot.run("put", "/app/a/token", "secret", "--ttl", "2m")
