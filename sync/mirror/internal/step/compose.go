@@ -190,14 +190,48 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 			})
 		}
 	}
-	err = s.findTTLs(ctx, top.rest)
+	if err := s.findTTLs(ctx, top.rest); err != nil {
+		return top, err
+	}
 	for _, d := range top.rest {
 		replaces := d.expires && !d.Had.IsZero() && !d.Version.IsZero()
 		if replaces && !lifetimes[d.Path].Expires.After(time.Now()) {
 			top.heirs[d.Path] = d.Version
 		}
 	}
+	later, err := s.laterWrites(ctx, top.rest, had, now)
+	top.rest = append(top.rest, later...)
 	return top, err
+}
+
+// laterWrites returns the writes and deletes that came after a waiting change began, at paths that only its text reads. They make it
+// another change, which may be the repair. Values with a TTL are left out: they must not have a refused text tried again.
+func (s *Stepper) laterWrites(ctx context.Context, waiting []difference, had, now Values) (later []difference, err error) {
+	var began record.HLC
+	for _, d := range waiting {
+		if !d.expires && !d.by.IsZero() {
+			began = min(cmp.Or(began, d.by.HLC), d.by.HLC)
+		}
+	}
+	if began == 0 {
+		return nil, nil
+	}
+	candidates := Values{}
+	for path, v := range now {
+		_, wasRead := had.Get(path)
+		isValue := path != edition && !strings.HasSuffix(path, "/")
+		if isValue && !wasRead && (v.IsZero() || v.HLC > began) {
+			candidates[path] = v
+		}
+	}
+	lifetimes, err := s.o.Dir.Lifetimes(ctx, candidates)
+	for path, l := range lifetimes {
+		by := cmp.Or(candidates[path], l.Deleted)
+		if by.HLC > began && l.Expires.IsZero() {
+			later = append(later, difference{Planned: Planned{Path: path, Version: candidates[path]}, by: by})
+		}
+	}
+	return later, err
 }
 
 // findTTLs notes which of the next values of a composed file have a TTL.
