@@ -238,7 +238,7 @@ func (s *Status) Finish(ctx context.Context, c *client.Client) error {
 	for _, r := range s.Changes {
 		at, only := path.Join(s.Prefix, r.Path), client.IfVersion(r.Replaces)
 		if r.Remove {
-			ops = append(ops, client.Delete(at, only))
+			ops = append(ops, client.Delete(at, only, client.AllowMissing())) // so that a missing value fails the condition
 			continue
 		}
 		if r.Replaces == "" {

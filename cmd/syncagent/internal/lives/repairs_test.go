@@ -1,0 +1,54 @@
+package lives
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// A new edition of a template reads a value that the last good one does not, and that value is bad.
+func TestRepairOfAValueThatOnlyTheRefusedTextReads(t *testing.T) {
+	t.Parallel()
+	for _, repair := range []string{"put /config/extra good", "rm /config/extra"} {
+		t.Run(repair, func(t *testing.T) {
+			withMixedFleet(t, alike("web", 2), "web", func(f *mixedFleet) {
+				c := &cluster{fleet: f.fleet}
+				f.depot.run("put", "/config/template", "first")
+				for _, h := range f.members {
+					file := filepath.Join(f.dir, h.name+".conf")
+					c.configure(h, "templates", fmt.Sprintf("source: /config/template, from_store: true, destination: %s, "+
+						"waves: [1, all], hold: 1s, rollback: true, on_change: '! grep -q bad %[1]s'", file))
+				}
+				f.depot.run("put", "/config/extra", "bad")
+				time.Sleep(5 * time.Second)
+				wait := []string{"--wait", "all", "--for", "triggered", "--timeout", "1m"}
+				r := f.depot.try(append([]string{"put", "/config/template", `{{keyOrDefault "/config/extra" "good"}}`}, wait...)...)
+				if r.code == cli.ExitOK {
+					f.t.Fatal(r)
+				}
+				time.Sleep(5 * time.Second)
+				f.depot.run(append(strings.Fields(repair), wait...)...)
+				time.Sleep(10 * time.Second) // the wait for a removal is over at once, since no file has the value
+				for name := range f.members {
+					if text := c.read(filepath.Join(f.dir, name+".conf")); text != "good" {
+						f.t.Errorf("%s has %q", name, text)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestRolloutEndsIfAValueThatItRemovesHasExpired(t *testing.T) {
+	withMixedFleet(t, alike("web", 2, webConf), "web", func(f *mixedFleet) {
+		f.depot.run("put", "/config/web/lease", "soon gone", "--ttl", "4s")
+		r := f.depot.try(rollOut(f.release("", ""), "")...)
+		if !strings.Contains(r.stderr, "the change was taken back") {
+			f.t.Error(r)
+		}
+	})
+}
