@@ -45,6 +45,7 @@ type machine struct {
 	chains  int    // in place of that limit
 
 	adjust func(*p2p.Options) // changes those of its agent; may be nil
+	log    *slog.Logger       // of its agent; may be nil
 
 	api *http.Transport // nil: the agent does not run
 	end func()
@@ -84,6 +85,7 @@ func (m *machine) newAgent(_ agent.Config, o agent.Options) (*agent.Agent, error
 			m.adjust(o)
 		}
 	}
+	o.Log = cmp.Or(m.log, o.Log)
 	if *logs {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", c.Name)
 	}

@@ -1,0 +1,324 @@
+package lives
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// layout is a way to get values into the files of an application. A mirror has a prefix, and a template has the other fields.
+// In paths and texts, {role} and {self} stand for the names of the role and the host.
+type layout struct {
+	name        string
+	prefix      string
+	onlyService bool
+	onlyAgent   bool
+
+	text   string   // of a template file
+	stored string   // the path of a stored template
+	reads  []string // the paths that a template may read
+	// shows returns the paths whose words are in the template's output, given those of reads. nil: all of them.
+	shows func(s stock, reads []string) []string
+}
+
+const (
+	rolePrefix = appsPrefix + "/{role}"
+	selfPrefix = topPrefix + "/hosts/{self}"
+	pinPath    = "/pins/{role}" // only some hosts of the role may read it, which gives them an override with the same template
+)
+
+var layouts = []*layout{
+	{name: "mirror of the role's files", prefix: rolePrefix},
+	{name: "mirror of the shared certificate", prefix: certsPrefix},
+	{name: "mirror of all roles' files", prefix: appsPrefix},
+	{name: "mirror of a single file", prefix: certPath, onlyService: true},
+	{name: "mirror of {self}", prefix: selfPrefix},
+	{
+		name:  "template",
+		text:  `{{key "/cfg/app/{role}/conf"}} {{keyOrDefault "/cfg/app/certs/cert" ""}} {{keyOrDefault "/cfg/app/{role}/lease" ""}}`,
+		reads: []string{rolePrefix + "/conf", certPath, rolePrefix + "/" + leaseName},
+	},
+	{
+		name:  "template that differs by host",
+		text:  `{{/* {self} */}}{{key "/cfg/app/{role}/conf"}}`,
+		reads: []string{rolePrefix + "/conf"},
+	},
+	{
+		name:  "template with a switch",
+		text:  `{{if keyExists "/cfg/app/{role}/sub/extra"}}{{key "/cfg/app/{role}/conf"}}{{else}}{{key "/cfg/app/{role}/old"}}{{end}}`,
+		reads: []string{rolePrefix + "/" + extraName, rolePrefix + "/conf", rolePrefix + "/old"},
+		shows: func(s stock, reads []string) []string {
+			if s[reads[0]] != nil {
+				return reads[1:2]
+			}
+			return reads[2:]
+		},
+	},
+	{
+		name: "template with an override of a shared value", onlyAgent: true, // a service fails at a path that it may not read
+		text:  `{{keyOrDefault "/pins/{role}" (key "/cfg/app/{role}/conf")}}`,
+		reads: []string{pinPath, rolePrefix + "/conf"},
+		shows: firstPresent,
+	},
+	{
+		name: "stored template with an override", stored: "/cfg/templates/{role}/" + defaultsName, prefix: selfPrefix,
+		reads: []string{selfPrefix + "/" + overrideName, "/cfg/templates/{role}/" + defaultsName},
+		shows: firstPresent,
+	},
+	{
+		name: "stored template with editions", stored: "/cfg/templates/{role}/" + editionName,
+		reads: []string{"/cfg/templates/{role}/" + editionName, rolePrefix + "/conf", rolePrefix + "/old"},
+		shows: func(s stock, reads []string) []string {
+			if s[reads[0]].readsOld {
+				return reads
+			}
+			return reads[:2]
+		},
+	},
+}
+
+func firstPresent(s stock, reads []string) []string {
+	return those(reads, func(p string) bool { return s[p] != nil })[:1]
+}
+
+func (l *layout) isTemplate() bool { return l.reads != nil }
+
+// program is a mirror or template that all hosts of a role have, with the commands of its application.
+type program struct {
+	*layout
+	name, role string
+	waves      string // empty: none
+
+	service, check, onChange, probe, rollback, swap, shareOutput, lock bool
+}
+
+func drawProgram(l luck, role string, number int, waves string, lock bool) *program {
+	p := &program{layout: oneOf(l, layouts...), name: fmt.Sprint("app", number), role: role}
+	p.service = (l.percent(35) || p.onlyService) && !p.onlyAgent
+	p.onChange = l.percent(92)
+	p.lock = lock && p.onChange
+	p.check = l.percent(35) || (p.lock && l.percent(80))
+	p.probe = p.onChange && l.percent(35)
+	p.rollback = p.onChange && l.percent(70)
+	p.swap = !p.isTemplate() && !p.onlyService && l.percent(25)
+	if l.percent(85) {
+		p.waves = waves
+		p.shareOutput = l.percent(40)
+	}
+	return p
+}
+
+// features returns the names of what the program has.
+func (p *program) features() []string {
+	has := map[string]bool{
+		"service": p.service, "check": p.check, "on_change": p.onChange, "probe": p.probe, "rollback": p.rollback, "swap": p.swap,
+		"share_output": p.shareOutput, "restart_lock": p.lock, "waves " + p.waves: p.waves != "",
+	}
+	return append([]string{p.layout.name}, those(slices.Sorted(maps.Keys(has)), func(name string) bool { return has[name] })...)
+}
+
+// notices reports whether a command of the program fails with a word.
+func (p *program) notices(w *word) bool {
+	if w.victim != everybody && w.victim != p.role {
+		return false
+	}
+	return (w.flaw == typo && p.check) || (w.flaw != sickness && p.onChange) || p.probe
+}
+
+// app is a program on one host.
+type app struct {
+	*program
+	node *node
+	dir  string // has its files, and nothing else
+}
+
+func (a *app) String() string { return a.node.name + "/" + a.name }
+
+func (a *app) expand(text string) string {
+	return strings.NewReplacer("{role}", a.role, "{self}", a.node.name).Replace(text)
+}
+
+// sources returns the prefixes from which the app gets values.
+func (a *app) sources() []string {
+	if a.isTemplate() {
+		return strings.Fields(a.expand(strings.Join(a.reads, " ")))
+	}
+	return []string{a.expand(a.prefix)}
+}
+
+func (a *app) uses(p string) bool {
+	return slices.ContainsFunc(a.sources(), func(prefix string) bool { return isBelow(p, prefix) })
+}
+
+// wants returns the files that some values mean for the app.
+func (a *app) wants(all stock) fileTree {
+	s := maps.Clone(all)
+	maps.DeleteFunc(s, func(p string, _ *word) bool { return !a.uses(p) || !a.node.mayRead(p) })
+	if a.isTemplate() {
+		shown := a.sources()
+		if a.shows != nil {
+			shown = a.shows(s, shown)
+		}
+		return fileTree{"conf": s.line(shown...)}
+	}
+	tree := fileTree{}
+	for p := range s {
+		name := cmp.Or(strings.TrimPrefix(p[len(a.expand(a.prefix)):], "/"), path.Base(p))
+		tree[name] = s.line(p)
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			tree[dir+"/"] = ""
+		}
+	}
+	return tree
+}
+
+// fileTree is the words in files, by their names. The name of a directory ends with a slash.
+type fileTree map[string]string
+
+func (t fileTree) names() []string { return slices.Sorted(maps.Keys(t)) }
+
+// words returns all words, sorted.
+func (t fileTree) words() []string {
+	return slices.Sorted(strings.FieldsSeq(strings.Join(slices.Collect(maps.Values(t)), " ")))
+}
+
+// files returns what the application finds in its directory. Like most, it follows links and skips hidden names.
+func (a *app) files() fileTree {
+	tree := fileTree{}
+	var read func(below string)
+	read = func(below string) {
+		entries, _ := os.ReadDir(filepath.Join(a.dir, below)) // a missing directory has no files
+		for _, e := range entries {
+			name := below + e.Name()
+			if strings.HasPrefix(e.Name(), ".") {
+				continue
+			}
+			text, err := os.ReadFile(filepath.Join(a.dir, name))
+			if err == nil {
+				tree[name] = strings.Join(strings.Fields(string(text)), " ")
+				continue
+			}
+			tree[name+"/"] = ""
+			read(name + "/")
+		}
+	}
+	read("")
+	return tree
+}
+
+// appScript has the commands of all applications. It starts no process, which keeps a seed cheap.
+//
+// Commands take no virtual time, so the probe fails for the first second after a restart. Under a lock, the check is that of
+// docs/restart-lock.md: it also fails while another member is dead, unless its own is. A command that fails prints its files.
+const appScript = `
+read now <clock
+look() {
+	text=
+	for file in "$1"/* "$1"/*/* "$1"/*/*/*; do
+		if [ -f "$file" ]; then read -r line <"$file"; text="$text $line"; fi
+	done
+}
+has() { case $text in *_$1_$role*|*_$1_all*) true ;; *) false ;; esac; }
+dead() { [ -e "dead-$host" ]; }
+peer_is_dead() { set -- dead-$role*; [ -e "$1" ] && ! dead; }
+report() {
+	echo "$now $host/$app $1 $2$text" >>record
+	[ $2 = passed ] || { echo "cannot use$text"; exit 1; }
+}
+check() {
+	look "$1"
+	if has typo || { [ $lock = true ] && peer_is_dead; }; then report check failed; else report check passed; fi
+}
+restart() {
+	look "$1"
+	echo "$now $text" >"loaded-$host-$app"
+	if dead || has typo || has crash; then report restart failed; else report restart passed; fi
+}
+probe() {
+	read -r since text <"loaded-$host-$app"
+	text=" $text"
+	if dead || has typo || has crash || has sick; then report probe failed; fi
+	if [ $now -lt $((since + 1000)) ]; then report probe early; else report probe passed; fi
+}
+`
+
+// settings returns those that mirrors and templates share, by their names in the configuration.
+func (a *app) settings(scriptDir string) map[string]string {
+	command := func(call string) string {
+		return fmt.Sprintf("cd %s; role=%s host=%s app=%s lock=%t; . ./app.sh; %s", scriptDir, a.role, a.node.name, a.name, a.lock, call)
+	}
+	s := map[string]string{}
+	set := func(wanted bool, name, value string) {
+		if wanted {
+			s[name] = value
+		}
+	}
+	set(a.check, "check", command(`check "$SYNCAGENT_STAGED"`))
+	set(a.onChange, "on_change", command("restart "+a.dir))
+	set(a.probe, "probe", command("probe"))
+	set(a.probe || a.waves != "", "hold", "3s")
+	set(a.rollback, "rollback", "true")
+	set(a.swap, "swap", "directory")
+	set(a.waves != "", "waves", a.waves)
+	set(a.shareOutput, "share_output", "true")
+	set(a.lock, "restart_lock", a.node.lockPrefix())
+	set(a.stored != "", "from_store", "true")
+	set(a.isTemplate() && a.prefix != "", "prefix", a.prefix)
+	return s
+}
+
+// source returns the prefix of a mirror, or where its template is. The product expands {self} by itself.
+func (a *app) source() string {
+	if a.text != "" {
+		return a.dir + ".tmpl"
+	}
+	return strings.ReplaceAll(cmp.Or(a.stored, a.prefix), "{role}", a.role)
+}
+
+// target returns the directory of a mirror, or its only file.
+func (a *app) target() string {
+	switch {
+	case a.isTemplate():
+		return filepath.Join(a.dir, "conf")
+	case a.prefix == certPath:
+		return filepath.Join(a.dir, path.Base(certPath))
+	}
+	return a.dir
+}
+
+// entry returns the app as an entry of the agent's configuration.
+func (a *app) entry(scriptDir string) string {
+	fields := []string{fmt.Sprintf("name: %s, prefix: %q, dir: %s", a.name, a.source(), a.target())}
+	if a.isTemplate() {
+		fields[0] = fmt.Sprintf("name: %s, source: %s, destination: %s", a.name, a.source(), a.target())
+	}
+	for name, value := range a.settings(scriptDir) {
+		switch {
+		case name == "waves":
+			value = "[" + value + "]"
+		case value != "true":
+			quoted, _ := json.Marshal(value) // a string always can be
+			value = string(quoted)
+		}
+		fields = append(fields, name+": "+value)
+	}
+	return "{" + strings.Join(fields, ", ") + "}"
+}
+
+// commandLine returns the app as a command of its own.
+func (a *app) commandLine(scriptDir string) []string {
+	args := []string{"mirror", a.source(), a.target()}
+	if a.isTemplate() {
+		args = []string{"render", a.source(), a.target(), "--follow"}
+	}
+	for name, value := range a.settings(scriptDir) {
+		args = append(args, "--"+strings.ReplaceAll(name, "_", "-")+"="+value)
+	}
+	return append(args, "--state-dir", a.dir+".state")
+}

@@ -1,0 +1,162 @@
+package lives
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// deploy is one change of the store, and how it went.
+type deploy struct {
+	change stock
+	way    string // the command
+	prefix string // of an import or a rollout
+	steps  string // of a rollout
+	waits  bool   // the command returns when the applications have the change
+
+	before       stock // the values
+	began, ended time.Duration
+	interrupted  bool
+	result       result            // of its last command
+	stored       bool              // the store has the change afterwards
+	files        map[*app]fileTree // at the moment at which that command returned
+	runs         []appRun          // until then
+}
+
+func (d *deploy) isRollout() bool { return d.way == "rollout" }
+
+// perform types the commands of a deploy, and has their outcome judged.
+func (h *history) perform(d *deploy) {
+	for _, w := range d.change {
+		if w != nil {
+			w.deploy = d
+		}
+	}
+	h.deploys = append(h.deploys, d)
+	h.seen.add("deploy", d.way)
+	args := h.arguments(d)
+	h.book.note("deploy %v", d.change)
+	d.before, d.began = h.stock, h.book.now()
+	limit := forever
+	if d.waits && h.luck.percent(12) {
+		limit = time.Duration(2+h.luck.IntN(30)) * tick
+	}
+	h.attend(d, limit, args...)
+	if d.interrupted && d.isRollout() {
+		h.pass(oneOf(h.luck, time.Second, 15*time.Second), nil)
+		verb := oneOf(h.luck, "continue", "continue", "stop")
+		h.seen.add("event", "rollout "+verb)
+		d.waits = verb == "continue"
+		h.attend(d, forever, "rollout", verb, d.prefix)
+	}
+	h.requireTruth(d)
+	if d.stored {
+		h.stock = h.stock.with(d.change)
+	}
+}
+
+// attend runs a command of a deploy while the troubles take their course, and interrupts it after a time.
+func (h *history) attend(d *deploy, limit time.Duration, args ...string) {
+	ctx, interrupt := context.WithCancel(h.t.Context())
+	defer interrupt()
+	h.book.note("%s$ syncagent %s", h.driver.name, strings.Join(args, " "))
+	done, apps := make(chan struct{}), h.apps()
+	go func() {
+		defer close(done)
+		d.result = h.driver.tryUntil(ctx, append(args, h.driver.socket())...)
+		d.ended, d.files, d.runs = h.book.now(), filesOf(apps), h.book.all()
+		h.book.note("%sexit code %d", d.result.stderr, d.result.code)
+	}()
+	h.pass(min(limit, 20*time.Minute), done)
+	interrupt()
+	<-done
+	if d.result.code == cli.ExitInterrupted {
+		d.interrupted = true
+		h.seen.add("event", "a command is interrupted")
+		if limit == forever {
+			h.breach("progress", "the command does not end")
+		}
+	}
+}
+
+func filesOf(apps []*app) map[*app]fileTree {
+	all := map[*app]fileTree{}
+	for _, a := range apps {
+		all[a] = a.files()
+	}
+	return all
+}
+
+func (h *history) allFiles() map[*app]fileTree { return filesOf(h.apps()) }
+
+// arguments returns the command of a deploy.
+func (h *history) arguments(d *deploy) (args []string) {
+	timeout := "2m"
+	if slices.ContainsFunc(h.agenda, func(t *trouble) bool { return !t.kind.isMild() }) || len(h.stock.with(d.change).bad()) > 0 {
+		timeout = "30s" // it may fail, and waiting costs CPU time
+	}
+	first := d.change.paths()[0]
+	switch d.way {
+	case "put --ttl":
+		const ttl = 20 * time.Second
+		d.change[first].expires = h.book.now() + ttl
+		args = []string{"put", first, d.change[first].value(), "--ttl", ttl.String()}
+	case "put":
+		args = []string{"put", first, d.change[first].value()}
+	case "rm":
+		args = []string{"rm", first}
+	case "batch":
+		args = []string{"batch", h.batchFile(d.change)}
+	case "import":
+		args = slices.Concat([]string{"import"}, h.release(d), []string{d.prefix, "-y"})
+	case "rollout":
+		return slices.Concat([]string{"rollout", "start", d.prefix, "--steps", d.steps, "--hold", "2s", "--step-timeout", timeout, "--from"}, h.release(d))
+	}
+	if d.waits {
+		args = append(args, "--wait", "all", "--for", "triggered", "--timeout", timeout)
+	}
+	return args
+}
+
+func (h *history) batchFile(change stock) string {
+	var lines []string
+	for _, p := range change.paths() {
+		op := map[string]string{"op": "delete", "path": p}
+		if change[p] != nil {
+			op["op"], op["value"] = "put", change[p].value()
+		}
+		line, err := json.Marshal(op)
+		must(h.t, err)
+		lines = append(lines, string(line))
+	}
+	return h.newFile("batch", strings.Join(lines, "\n"))
+}
+
+// release returns a directory with the files of a deploy. If it removes some, the directory has all others, and --delete follows it.
+func (h *history) release(d *deploy) (args []string) {
+	dir, files := filepath.Join(h.dir, fmt.Sprint("release", len(h.deploys))), d.change
+	args = []string{dir}
+	if slices.Contains(slices.Collect(maps.Values(d.change)), nil) {
+		for p, w := range h.stock {
+			if w.expires > 0 && isBelow(p, d.prefix) {
+				d.change[p] = nil
+			}
+		}
+		files, args = h.stock.with(d.change), append(args, "--delete")
+	}
+	must(h.t, os.Mkdir(dir, 0o755))
+	for _, p := range those(files.paths(), func(p string) bool { return isBelow(p, d.prefix) }) {
+		file := filepath.Join(dir, strings.TrimPrefix(p, d.prefix))
+		must(h.t, os.MkdirAll(filepath.Dir(file), 0o755))
+		must(h.t, os.WriteFile(file, []byte(files[p].value()), 0o644))
+	}
+	return args
+}

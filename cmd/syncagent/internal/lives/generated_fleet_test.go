@@ -1,0 +1,281 @@
+package lives
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"syncagent/p2p"
+	"syncagent/test/member"
+	"syncagent/test/wire"
+)
+
+// estate is the fleet of a seed: the host ci, which has the admin key and no application, and the hosts of up to three roles.
+type estate struct {
+	*fleet
+	seed  uint64
+	book  *logbook
+	seen  tally
+	nodes []*node // ci is the first
+	token string
+
+	features []string
+}
+
+// node is a host with its applications.
+type node struct {
+	*host
+	role     string
+	apps     []*app
+	readable []string // prefixes; a host that may read / may also write there
+	special  bool     // it has overrides, where its role has such templates
+	late     bool     // it has yet to join
+	joined   time.Duration
+	logFile  *os.File // of its agent and its services
+
+	agent        atomic.Pointer[http.Transport]             // the way of its services to the agent; nil: that does not run
+	lag          atomic.Pointer[func(string) time.Duration] // by which the answer to a call of a service is delayed; nil: none is
+	stopServices func()                                     // nil: they do not run
+}
+
+func (n *node) mayRead(p string) bool {
+	return slices.ContainsFunc(n.readable, func(prefix string) bool { return isBelow(p, prefix) })
+}
+
+func (n *node) lockPrefix() string { return "/locks/" + n.role }
+
+// roleSizes are the hosts of each role. Most fleets are small, since most faults need no more than a canary and two other hosts.
+var roleSizes = [][]int{{2}, {3}, {3}, {4}, {2, 1}, {3, 1}, {3, 1}, {3, 1}, {3, 1}, {2, 2}, {3, 2}, {3, 1, 1}, {2, 2, 1}, {3, 2, 1}, {4, 2, 2}}
+
+// condition is what the judge reads of `status`.
+type condition struct {
+	Alarms  []alarm
+	Mirrors []mirrorState
+}
+
+type mirrorState struct{ Dir, State string }
+
+func (n *node) condition() condition { return decode[condition](n.t, n.look("status"))[0] }
+
+// newEstate draws a fleet. No host runs yet.
+func newEstate(t *testing.T, seed uint64, seen tally) *estate {
+	l := newLuck(seed, 0)
+	sizes := oneOf(l, roleSizes...)
+	e := &estate{fleet: emptyFleet(t, 9), seed: seed, seen: seen}
+	e.book = newLogbook(t, filepath.Join(e.dir, "applications"))
+	t.Cleanup(e.shutDown)
+	e.newNode("ci", "").readable = []string{"/"}
+
+	waves := oneOf(l, "1,all", "1,all", "1,50%,all", "1,+2")
+	for i, size := range sizes {
+		e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves)
+	}
+	if len(e.nodes) > 4 && l.percent(30) {
+		oneOf(l, e.nodes[1:]...).late = true
+	}
+	e.features = append(e.features, fmt.Sprint(len(e.nodes), " hosts"), fmt.Sprint(len(sizes), " roles"))
+	return e
+}
+
+// drawRole adds the hosts of a role.
+func (e *estate) drawRole(l luck, role string, size int, waves string) {
+	lock := size > 1 && l.percent(25)
+	var programs []*program
+	for i := range oneOf(l, 1, 1, 2, 2, 3) {
+		p := drawProgram(l, role, i+1, waves, lock && (i == 0 || l.percent(50)))
+		programs = append(programs, p)
+		e.book.note("%s/%s: %s", role, p.name, strings.Join(p.features(), ", "))
+		e.features = append(e.features, p.features()...)
+	}
+	rights := oneOf(l, "/", topPrefix, topPrefix, topPrefix, "what it uses")
+	e.features = append(e.features, "role that reads "+rights)
+	special := oneOf(l, 0, l.IntN(size))
+	for i := range size {
+		n := e.newNode(fmt.Sprint(role, i+1), role)
+		n.special = i == special || l.percent(10)
+		for _, p := range programs {
+			a := &app{program: p, node: n, dir: filepath.Join(n.dir, p.name)}
+			n.apps = append(n.apps, a)
+			n.readable = append(n.readable, those(a.sources(), func(prefix string) bool { return n.special || prefix != a.expand(pinPath) })...)
+			if p.prefix != "" {
+				n.readable = append(n.readable, a.expand(p.prefix))
+			}
+		}
+		if strings.HasPrefix(rights, "/") {
+			n.readable = append(those(n.readable, func(prefix string) bool { return !isBelow(prefix, rights) }), rights)
+		}
+		n.readable = slices.Compact(slices.Sorted(slices.Values(n.readable)))
+		e.book.note("%s may read %v", n.name, n.readable)
+	}
+}
+
+// newNode adds a host. Its key comes from the seed, because the keys decide which host is the canary.
+func (e *estate) newNode(name, role string) *node {
+	n := &node{host: e.newHost(name), role: role}
+	n.chains = 100
+	n.adjust = func(o *p2p.Options) { o.Connections = 0 } // as many as on a real host
+	der, err := x509.MarshalPKCS8PrivateKey(member.KeyOf(fmt.Sprint(name, " of ", e.seed)))
+	must(e.t, err)
+	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+	must(e.t, os.Mkdir(n.dir, 0o700))
+	must(e.t, os.WriteFile(filepath.Join(n.dir, "identity.key"), key, 0o600))
+	n.logFile, err = os.OpenFile(filepath.Join(n.dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	must(e.t, err)
+	n.log = slog.New(slog.NewTextHandler(n.logFile, nil))
+	e.nodes = append(e.nodes, n)
+	return n
+}
+
+// members returns the hosts that have joined.
+func (e *estate) members() []*node { return those(e.nodes, func(n *node) bool { return !n.late }) }
+
+// apps returns those of the members.
+func (e *estate) apps() (all []*app) {
+	for _, n := range e.members() {
+		all = append(all, n.apps...)
+	}
+	return all
+}
+
+// found makes the network, with ci as its only host.
+func (e *estate) found() {
+	ci := e.nodes[0]
+	ci.run("init", "--name", ci.name, "--listen", wire.TCPAddress(ci.place))
+	ci.start()
+	ci.identify()
+	e.token = ci.run("token").stdout
+}
+
+// install gives hosts their configuration, admits them and boots them.
+func (e *estate) install(nodes ...*node) {
+	for _, n := range nodes {
+		n.run("join", e.token, "--name", n.name, "--listen", wire.TCPAddress(n.place), "--peer", e.nodes[0].address())
+		n.identify()
+		n.late, n.joined = false, e.book.now()
+		e.configure(n)
+	}
+	e.nodes[0].run("acl", "apply", e.newFile("policy", e.policy()))
+	for _, n := range nodes {
+		e.boot(n)
+	}
+}
+
+func (e *estate) configure(n *node) {
+	entries := map[bool][]string{}
+	for _, a := range n.apps {
+		must(e.t, os.Mkdir(a.dir, 0o755))
+		if a.text != "" {
+			must(e.t, os.WriteFile(a.source(), []byte(a.expand(a.text)), 0o644))
+		}
+		if !a.service {
+			entries[a.isTemplate()] = append(entries[a.isTemplate()], a.entry(e.book.dir))
+		}
+	}
+	text, err := os.ReadFile(n.config())
+	must(e.t, err)
+	lines := those(strings.Split(string(text), "\n"), func(line string) bool { // comments would take time in every command
+		return !strings.HasPrefix(strings.TrimSpace(line), "#") && line != "mirrors: []" && line != "templates: []"
+	})
+	lines = append(lines, "mirrors: ["+strings.Join(entries[false], ", ")+"]", "templates: ["+strings.Join(entries[true], ", ")+"]\n")
+	must(e.t, os.WriteFile(n.config(), []byte(strings.Join(lines, "\n")), 0o600))
+}
+
+func (e *estate) policy() string {
+	var text strings.Builder
+	for _, n := range e.members() {
+		fmt.Fprintf(&text, "identity %s %s\n%[1]s peer\n", n.name, n.key)
+		if n.mayRead("/") {
+			fmt.Fprintf(&text, "%s / rw\n", n.name)
+			continue
+		}
+		fmt.Fprintf(&text, "%s %s read\n%[1]s %[2]s/{self} write\n", n.name, n.lockPrefix())
+		for _, prefix := range n.readable {
+			fmt.Fprintf(&text, "%s %s read\n", n.name, prefix)
+		}
+	}
+	return text.String()
+}
+
+func (n *node) startAgent() {
+	n.launch()
+	n.agent.Store(n.api)
+}
+
+func (n *node) stopAgent() {
+	n.agent.Store(nil)
+	n.stop()
+}
+
+// boot starts the agent and the services of a host.
+func (e *estate) boot(n *node) {
+	n.startAgent()
+	ctx, cancel := context.WithCancel(context.Background())
+	var services sync.WaitGroup
+	for _, a := range those(n.apps, func(a *app) bool { return a.service }) {
+		services.Go(func() { e.supervise(ctx, a) })
+	}
+	n.stopServices = func() {
+		cancel()
+		services.Wait()
+	}
+}
+
+// supervise runs a service, and starts it again if it ends, as systemd does.
+func (e *estate) supervise(ctx context.Context, a *app) {
+	for ctx.Err() == nil {
+		r := a.node.tryBy(ctx, transport(a.node.serviceCall), a.commandLine(e.book.dir)...)
+		_, err := a.node.logFile.WriteString(r.stderr)
+		if err != nil {
+			e.t.Error(err)
+		}
+		if ctx.Err() == nil {
+			e.book.note("the service %s has ended with exit code %d: %s", a, r.code, lastLine(r))
+			time.Sleep(2 * time.Second)
+		}
+	}
+}
+
+// serviceCall takes a call of a service to the agent.
+func (n *node) serviceCall(r *http.Request) (*http.Response, error) {
+	agent := n.agent.Load()
+	if agent == nil {
+		return nil, &net.OpError{Op: "dial", Net: "unix", Err: os.ErrNotExist}
+	}
+	response, err := agent.RoundTrip(r)
+	if lag := n.lag.Load(); lag != nil {
+		time.Sleep((*lag)(callOf(r)))
+	}
+	return response, err
+}
+
+// halt shuts a host down cleanly. It may be off already.
+func (n *node) halt() {
+	if n.stopServices != nil {
+		n.stopServices()
+		n.stopServices = nil
+	}
+	n.stopAgent()
+}
+
+// shutDown ends the seed, and prints its history if it has failed.
+func (e *estate) shutDown() {
+	if e.t.Failed() || *deployTrace {
+		e.t.Logf("to repeat it: go test ./cmd/syncagent/internal/lives -run GeneratedDeploys -seeds=1 -seed=%d\n%v", e.seed, e.book)
+	}
+	for _, n := range e.nodes {
+		n.halt()
+		must(e.t, n.logFile.Close())
+	}
+}

@@ -1,0 +1,324 @@
+package lives
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// The judge knows what an operator can know: what was typed and what happened to hosts, exit codes and outputs, the files, and the
+// logbook of the applications. It calls nothing of the product but its commands.
+
+// recovery is how long a fleet may take to come to rest: waves wait five minutes for a lost host, and a failed command up to five more.
+// Among healthy hosts, neither is needed.
+const (
+	recovery        = 11 * time.Minute
+	healthyRecovery = 2 * time.Minute
+)
+
+// aboutMirrors matches the lines of `status` that help to understand a breach.
+var aboutMirrors = regexp.MustCompile(`(?m)^(mirror|template|ALARM|\s).*`)
+
+var errorLine = regexp.MustCompile(`error: .*`)
+
+// breach ends the seed.
+func (h *history) breach(law, format string, args ...any) {
+	h.t.Helper()
+	why := fmt.Sprintf(format, args...)
+	h.book.note("BREACH of %s: %s", law, why)
+	for _, n := range those(h.members(), func(n *node) bool { return n.running() }) {
+		h.book.note("status of %s:\n%s", n.name, strings.Join(aboutMirrors.FindAllString(n.try("status").stdout, -1), "\n"))
+	}
+	h.t.Fatalf("{seed:%d} breaks the law of %s: %s", h.seed, law, why)
+}
+
+func (h *history) excuse(l *limit) {
+	h.book.note("excused: %s", l.name)
+	h.seen.add("exception", l.name)
+}
+
+// troubled reports whether a host had a trouble of some kinds within a span of time.
+func (h *history) troubled(n *node, from, until time.Duration, is func(troubleKind) bool) bool {
+	return slices.ContainsFunc(h.begun, func(t *trouble) bool { return is(t.kind) && t.touches(n, from, until) })
+}
+
+func (k troubleKind) is(other troubleKind) bool { return k == other }
+
+// healthy reports whether all hosts have been so during this chapter.
+func (h *history) healthy() bool {
+	return !slices.ContainsFunc(h.begun, func(t *trouble) bool { return !t.kind.isMild() && t.from >= h.opened })
+}
+
+// await waits until there is no objection, and returns the last one if that takes too long.
+func (h *history) await(limit time.Duration, objection func() string) string {
+	for began := h.book.now(); ; {
+		left, waited := objection(), h.book.now()-began
+		if left == "" || waited > limit {
+			return left
+		}
+		h.pass(time.Second+(waited/8).Truncate(tick), nil)
+	}
+}
+
+// The law of progress: once all hosts are back and the store has only good values, every application loads them, and no alarm stays.
+func (h *history) requireProgress() {
+	for p, w := range h.stock {
+		if w.expires > 0 {
+			h.pass(max(0, w.expires+tick-h.book.now()), nil)
+			h.stock = h.stock.with(stock{p: nil})
+		}
+	}
+	h.rewriteIfBlamed()
+	limit := recovery
+	if h.healthy() {
+		limit = healthyRecovery
+	}
+	left := h.await(limit, func() string {
+		h.confirmRemovals()
+		return h.unfinished()
+	})
+	h.requireSpread()
+	h.requireLock()
+	if left != "" {
+		h.breach("progress", "after %v, %s", limit, left)
+	}
+	h.book.note("the fleet is at rest")
+}
+
+// unfinished says why the fleet is not at rest.
+func (h *history) unfinished() string {
+	runs := h.book.all()
+	for _, a := range h.apps() {
+		want, has, loaded := a.wants(h.stock), a.files(), lastRun(runs, a, "restart")
+		if !maps.Equal(has, want) {
+			return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
+		}
+		if a.onChange && (!loaded.passed() || !slices.Equal(loaded.words, want.words())) {
+			return fmt.Sprintf("%s runs %v (%s), want %v", a, loaded.words, loaded.result, want.words())
+		}
+	}
+	if len(runs) > 0 && h.book.now()-runs[len(runs)-1].at < 2*time.Second {
+		return "commands still run"
+	}
+	for _, n := range h.members() {
+		if h.troubled(n, h.book.now(), h.book.now(), localEdit.is) {
+			return n.name + " may not have noticed its edit"
+		}
+	}
+	for _, n := range h.members() {
+		s := n.condition()
+		if len(s.Alarms) > 0 {
+			return fmt.Sprintf("%s has the alarms %v", n.name, s.Alarms)
+		}
+		if len(those(s.Mirrors, func(m mirrorState) bool { return m.State == "ok" })) != len(n.apps) {
+			return fmt.Sprintf("the mirrors of %s are %v", n.name, s.Mirrors)
+		}
+		if len(n.connected()) < len(h.members())-1 {
+			return n.name + " is not connected to all hosts"
+		}
+	}
+	return ""
+}
+
+// rewriteIfBlamed writes values again if a dead application may have made them look bad.
+func (h *history) rewriteIfBlamed() {
+	change, runs := stock{}, h.book.all()
+	for _, a := range h.apps() {
+		restart, probe := lastRun(runs, a, "restart"), lastRun(runs, a, "probe")
+		if !a.probe || !h.troubled(a.node, h.opened, h.book.now(), appsDead.is) || restart.at < h.opened || probe.at < h.opened {
+			continue
+		}
+		for _, p := range those(h.stock.paths(), func(p string) bool { return a.uses(p) && h.stock[p] != h.atRest[p] }) {
+			change[p] = h.newWord(p)
+		}
+	}
+	if len(change) > 0 {
+		h.excuse(wronglyBlamed)
+		h.perform(&deploy{change: change, way: "batch"})
+	}
+}
+
+// The law of truth: exit code 0 is true, and a good change among healthy hosts gets it.
+func (h *history) requireTruth(d *deploy) {
+	after, code := h.stock.with(d.change), d.result.code
+	h.requireDiscretion(h.driver, d.result)
+	shown := h.driver.tree()
+	d.stored = isShown(after, shown)
+	switch {
+	case d.stored && d.isRollout() && !d.interrupted && code != cli.ExitOK:
+		h.breach("truth", "the rollout has failed, but its change is stored")
+	case d.stored:
+	case !d.isRollout() || (d.waits && code == cli.ExitOK) || !isShown(h.stock, shown):
+		h.breach("truth", "after exit code %d the store has %v, want %v", code, shown, after)
+	}
+	h.seen.add("exit code", fmt.Sprint(code, " of ", d.way))
+	switch {
+	case !d.waits:
+	case code == cli.ExitOK:
+		h.requireDelivered(d, after)
+	case code == cli.ExitInterrupted, d.interrupted && d.stored: // there was nothing left to continue
+	case len(after.bad()) > 0, !h.healthy(), !h.concernsSomebody(d, after):
+	case d.isRollout() && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
+		h.excuse(expiredMeanwhile)
+	default:
+		h.breach("truth", "a good change among healthy hosts has exit code %d: %s", code, errorLine.FindString(d.result.stderr))
+	}
+}
+
+// isShown reports whether the values of a host are the expected ones. Those with a TTL may have expired.
+func isShown(want stock, shown map[string]string) bool {
+	for _, p := range slices.Concat(want.paths(), slices.Collect(maps.Keys(shown))) {
+		if isBelow(p, topPrefix) && path.Base(p) != leaseName && (want[p] == nil || want[p].value() != shown[p]) {
+			return false
+		}
+	}
+	return true
+}
+
+// concernsSomebody reports whether a deploy changes the files of an application with a reload command that can take part in it.
+func (h *history) concernsSomebody(d *deploy, after stock) bool {
+	return slices.ContainsFunc(h.apps(), func(a *app) bool {
+		return a.onChange && (!d.isRollout() || a.node.mayRead(d.prefix)) && !maps.Equal(a.wants(h.stock), a.wants(after))
+	})
+}
+
+// requireDelivered requires that all applications had a change when its command succeeded, except on hosts that a rollout names.
+func (h *history) requireDelivered(d *deploy, after stock) {
+	for _, a := range h.apps() {
+		named := d.isRollout() && strings.Contains(lastLine(d.result), a.node.name)
+		isNew := a.node.joined >= h.opened // the command may not know it, or its services
+		if named || isNew || h.troubled(a.node, h.opened, d.ended, localEdit.is) {
+			continue
+		}
+		// Earlier changes of this chapter may still be held, and decide whether a template shows a value.
+		surely := a.wants(h.atRest.with(d.change)).words()
+		want, files, loaded := a.wants(after).words(), d.files[a].words(), lastRun(d.runs, a, "restart")
+		for p, w := range d.change {
+			switch {
+			case w == nil && h.stock[p] != nil && h.stock[p].expires == 0:
+				if old := h.stock[p]; slices.Contains(files, old.String()) || loaded.has(old) {
+					h.breach("truth", "exit code 0, but %s still has %v", a, old)
+				}
+			case w == nil || !slices.Contains(want, w.String()) || !slices.Contains(surely, w.String()):
+			case a.notices(w):
+				h.breach("truth", "exit code 0, but %s fails with %v", a, w)
+			case !slices.Contains(files, w.String()):
+				h.breach("truth", "exit code 0, but the files of %s lack %v", a, w)
+			case a.onChange && (!loaded.has(w) || !loaded.passed()):
+				h.breach("truth", "exit code 0, but %s has not loaded %v", a, w)
+			}
+		}
+	}
+}
+
+// The law of the way back: after a failed check or a rollback, the files and directories are as before. The deploy began at rest.
+func (h *history) requireWayBack(d *deploy, before map[*app]fileTree) {
+	takenBack := d.isRollout() && !d.stored
+	if !takenBack && len(d.change.bad()) == 0 {
+		return
+	}
+	h.pass(6*time.Second, nil)
+	for _, a := range h.apps() {
+		left := h.await(2*time.Minute, func() string {
+			troubled := h.troubled(a.node, h.opened, h.book.now(), func(k troubleKind) bool { return k != slowServices })
+			if troubled || (!takenBack && !h.hasRefused(a, d)) {
+				return ""
+			}
+			if has := a.files(); !maps.Equal(has, before[a]) {
+				return fmt.Sprintf("%s has the files %v, want %v", a, has, before[a])
+			}
+			h.seen.add("judged", "ways back")
+			return ""
+		})
+		if left != "" {
+			h.breach("the way back", "%s", left)
+		}
+	}
+}
+
+// hasRefused reports whether a command has failed with a bad word of a deploy, so that the settings promise the old files.
+func (h *history) hasRefused(a *app, d *deploy) bool {
+	w := d.change[d.change.bad()[0]]
+	return a.notices(w) && slices.ContainsFunc(h.book.all(), func(r appRun) bool {
+		return r.app == a.String() && r.result == "failed" && r.has(w) && (r.command != "restart" || a.rollback)
+	})
+}
+
+// The law of secrecy: a value appears only on hosts that may read it, also as the output of a command.
+func (h *history) requireDiscretion(n *node, r result) {
+	for _, w := range h.wordsIn([]byte(r.stdout + r.stderr)) {
+		if !n.mayRead(w.path) {
+			h.breach("secrecy", "%s may not read %s, but sees %v in %v%s", n.name, w.path, w, r, r.stdout)
+		}
+	}
+}
+
+// requireSecrecyAtTheEnd stops all hosts, so that their logs are complete, and searches their disks.
+func (h *history) requireSecrecyAtTheEnd() {
+	for _, n := range h.members() {
+		n.halt()
+	}
+	for _, n := range h.members() {
+		h.search(n, func(file string, w *word) {
+			if !n.mayRead(w.path) || file == n.logFile.Name() {
+				h.breach("secrecy", "%s has %v of %s", file, w, w.path)
+			}
+		})
+	}
+}
+
+// requireErased requires that an erasure in a fleet at rest succeeds, and leaves no old version of its path in any file.
+func (h *history) requireErased(p string, r result) {
+	if r.code != cli.ExitOK {
+		h.breach("truth", "an erasure among healthy hosts has exit code %d", r.code)
+	}
+	for _, n := range h.members() {
+		h.search(n, func(file string, w *word) {
+			if w.path == p && w != h.stock[p] {
+				h.breach("secrecy", "after the erasure, %s has %v", file, w)
+			}
+		})
+	}
+}
+
+// search calls found for each word in each file of a host.
+func (h *history) search(n *node, found func(file string, w *word)) {
+	var buffer bytes.Buffer
+	must(h.t, filepath.WalkDir(n.dir, func(file string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
+			return nil //nolint:nilerr // a running host may just have removed it
+		}
+		f, err := os.Open(file)
+		if err != nil {
+			return nil //nolint:nilerr // the same
+		}
+		defer f.Close() //nolint:errcheck // only read
+		buffer.Reset()
+		_, err = buffer.ReadFrom(f)
+		for _, w := range h.wordsIn(buffer.Bytes()) {
+			found(file, w)
+		}
+		return err
+	}))
+}
+
+func (h *history) wordsIn(text []byte) (words []*word) {
+	for _, rest := range bytes.Split(text, []byte(wordMark))[1:] {
+		number, err := strconv.Atoi(string(rest[:min(3, len(rest))]))
+		if err == nil && len(rest) > 3 && rest[3] == '_' { // an output may be cut within a word
+			words = append(words, h.words[number])
+		}
+	}
+	return words
+}

@@ -1,0 +1,46 @@
+package lives
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// limit is an exception to a law. The judge may only excuse what the manual states, so each one quotes its page.
+type limit struct{ name, page, quote string }
+
+var limits []*limit
+
+func stated(name, page, quote string) *limit {
+	limits = append(limits, &limit{name, page, quote})
+	return limits[len(limits)-1]
+}
+
+var (
+	otherProgram = stated("another program has passed the same file", "docs/rollouts.md",
+		"Two programs that read the same file can count as one role")
+	otherText = stated("a canary has passed another text of the same write", "docs/rollouts.md",
+		"If one write or rollout changes that text anywhere, the host counts for all of it, even for a default that it overrides")
+	canaryUnreachable = stated("the canary was unreachable", "docs/mirror-rules.md",
+		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
+	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
+		"A failed `on_change` or probe stops the others only if the host was healthy before")
+	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
+		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
+	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
+		"somebody may have written one of its paths in the meantime, or its value may have expired")
+	lockConfirmed = stated("mirror confirm skips the lock and the check", "docs/reference.md",
+		"On this host, the next run skips its restart lock")
+	expirySkipsCheck = stated("an expiry skips the check", "docs/restart-lock.md",
+		"An expired or revoked value was [removed by force]")
+)
+
+func TestLimitsOfGeneratedDeploysAreInTheManual(t *testing.T) {
+	for _, l := range limits {
+		page, err := os.ReadFile("../../../../" + l.page)
+		must(t, err)
+		if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), l.quote) {
+			t.Errorf("%s no longer says %q: quote its new words, or remove the exception %q", l.page, l.quote, l.name)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package lives
+
+import (
+	"cmp"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/test/wire"
+)
+
+// troubleKind is something that can happen to hosts.
+type troubleKind string
+
+const (
+	hostOff      troubleKind = "a host is off"
+	hostReboots  troubleKind = "a host reboots"
+	hostJoins    troubleKind = "a host joins"
+	agentRestart troubleKind = "an agent restarts"
+	networkCut   troubleKind = "the network is cut"
+	slowServices troubleKind = "calls of services are delayed"
+	appsDead     troubleKind = "the applications of a host are dead"
+	localEdit    troubleKind = "a file is edited locally"
+)
+
+var troubleKinds = []troubleKind{hostOff, hostOff, hostReboots, agentRestart, agentRestart, networkCut, slowServices, slowServices, appsDead, localEdit}
+
+// isMild reports whether a host still counts as healthy, so that a good change must succeed.
+func (k troubleKind) isMild() bool { return k == agentRestart || k == slowServices || k == localEdit }
+
+// isAbsence reports whether other hosts cannot reach the host.
+func (k troubleKind) isAbsence() bool {
+	return k == hostOff || k == hostReboots || k == agentRestart || k == networkCut
+}
+
+// forever is the end of a trouble that lasts until the operator ends it.
+const forever = 24 * time.Hour
+
+// trouble is one of a kind. Its times are those of the logbook: first the planned ones, and then the real ones.
+type trouble struct {
+	kind        troubleKind
+	nodes       []*node // for a cut, one of its sides
+	from, until time.Duration
+	luck        luck
+	end         func() // nil: it has not begun
+}
+
+// touches reports whether the trouble was in force on a host at some time within a span.
+func (t *trouble) touches(n *node, from, until time.Duration) bool {
+	return slices.Contains(t.nodes, n) && t.from <= until && from <= t.until
+}
+
+// troubles makes them happen on time.
+type troubles struct {
+	*estate
+	kinds  []troubleKind // those of this seed
+	agenda []*trouble    // those that have not ended
+	begun  []*trouble
+}
+
+// plan adds a trouble that begins after a delay. It spares the host on which the operator types.
+func (ts *troubles) plan(l luck, delay time.Duration, spared *node) {
+	kind := oneOf(l, ts.kinds...)
+	if len(ts.members()) < len(ts.nodes) && l.percent(40) {
+		kind = hostJoins
+	}
+	t := &trouble{kind: kind, from: ts.book.now() + delay, luck: newLuck(l.Uint64(), 0)}
+	length := oneOf(l, 8*time.Second, 30*time.Second, forever, forever)
+	others := those(ts.members()[1:], func(n *node) bool { return n != spared })
+	t.nodes = []*node{oneOf(l, others...)}
+	some := those(others, func(n *node) bool { return n == t.nodes[0] || l.percent(40) })
+	switch kind {
+	case hostReboots:
+		length = 5 * time.Second
+	case agentRestart:
+		t.nodes, length = some, oneOf(l, 0, time.Second, 3*time.Second)
+	case localEdit:
+		length = 12 * time.Second // mirrors look every ten seconds here
+	case hostJoins:
+		t.nodes, length = those(ts.nodes, func(n *node) bool { return n.late }), 0
+	case networkCut:
+		t.nodes = some
+	case slowServices:
+		t.nodes = those(ts.members(), func(n *node) bool { return slices.ContainsFunc(n.apps, func(a *app) bool { return a.service }) })
+	default:
+	}
+	t.until = t.from + length
+	if len(t.nodes) > 0 && !slices.ContainsFunc(ts.agenda, t.clashes) {
+		ts.agenda = append(ts.agenda, t)
+	}
+}
+
+// clashes reports whether two troubles would switch the same thing.
+func (t *trouble) clashes(other *trouble) bool {
+	ofFleet := func(k troubleKind) bool { return k == networkCut || k == slowServices }
+	if ofFleet(t.kind) || ofFleet(other.kind) {
+		return t.kind == other.kind
+	}
+	return slices.ContainsFunc(t.nodes, func(n *node) bool { return slices.Contains(other.nodes, n) })
+}
+
+func (t *trouble) due() time.Duration {
+	if t.end == nil {
+		return t.from
+	}
+	return t.until
+}
+
+// pass lets some time pass, or less if done is closed.
+func (ts *troubles) pass(limit time.Duration, done <-chan struct{}) {
+	for end := ts.book.now() + limit; ; {
+		slices.SortStableFunc(ts.agenda, func(a, b *trouble) int { return cmp.Compare(a.due(), b.due()) })
+		next := end
+		if len(ts.agenda) > 0 {
+			next = min(end, ts.agenda[0].due())
+		}
+		select {
+		case <-done:
+			return
+		case <-time.After(next - ts.book.now()):
+		}
+		if next == end {
+			return
+		}
+		ts.advance(ts.agenda[0])
+	}
+}
+
+// endAll ends the troubles that have begun, and drops the others.
+func (ts *troubles) endAll() {
+	for _, t := range those(ts.agenda, func(t *trouble) bool { return t.end != nil }) {
+		ts.advance(t)
+	}
+	ts.agenda = nil
+}
+
+// advance begins or ends a trouble.
+func (ts *troubles) advance(t *trouble) {
+	var names []string
+	for _, n := range t.nodes {
+		names = append(names, n.name)
+	}
+	if t.end == nil {
+		ts.book.note("BEGIN %s: %v", t.kind, names)
+		ts.seen.add("event", string(t.kind))
+		t.from = ts.book.now()
+		ts.begun = append(ts.begun, t)
+		t.end = ts.begin(t)
+		return
+	}
+	ts.book.note("END %s: %v", t.kind, names)
+	t.end()
+	t.until = max(t.from, ts.book.now())
+	if t.kind == localEdit {
+		t.until += 12 * time.Second // the operator cannot end it early
+	}
+	ts.agenda = those(ts.agenda, func(other *trouble) bool { return other != t })
+}
+
+// begin causes a trouble, and returns what ends it.
+func (ts *troubles) begin(t *trouble) (end func()) {
+	n := t.nodes[0]
+	switch t.kind {
+	case hostOff, hostReboots:
+		n.halt()
+		return func() { ts.boot(n) }
+	case agentRestart:
+		forEach(t.nodes, (*node).stopAgent)
+		return func() { forEach(t.nodes, (*node).startAgent) }
+	case networkCut:
+		return ts.cutOff(t.nodes)
+	case slowServices:
+		return delayCalls(t.luck, t.nodes)
+	case appsDead:
+		mark := filepath.Join(ts.book.dir, "dead-"+n.name)
+		must(ts.t, os.WriteFile(mark, nil, 0o600))
+		return func() { must(ts.t, os.Remove(mark)) }
+	case hostJoins:
+		ts.install(n)
+	case localEdit:
+		ts.edit(t.luck, oneOf(t.luck, n.apps...))
+	}
+	return func() {}
+}
+
+func (ts *troubles) cutOff(side []*node) (heal func()) {
+	links := map[wire.Link]bool{}
+	for _, a := range ts.nodes {
+		for _, b := range ts.nodes {
+			links[wire.Link{From: a.place, To: b.place}] = slices.Contains(side, a) != slices.Contains(side, b)
+		}
+	}
+	ts.network.Set(links, 0)
+	return func() { ts.network.Set(nil, 0) }
+}
+
+// delayCalls delays the answers to about half of the kinds of calls, so that others overtake them.
+func delayCalls(l luck, nodes []*node) (end func()) {
+	salt, delay := l.IntN(32), oneOf(l, 500*time.Millisecond, time.Second, 2*time.Second)
+	lag := func(call string) time.Duration {
+		return delay * time.Duration(crc32.ChecksumIEEE([]byte(call))>>salt&1)
+	}
+	forEach(nodes, func(n *node) { n.lag.Store(&lag) })
+	return func() { forEach(nodes, func(n *node) { n.lag.Store(nil) }) }
+}
+
+func forEach(nodes []*node, do func(*node)) {
+	for _, n := range nodes {
+		do(n)
+	}
+}
+
+// edit changes a file behind the back of its mirror.
+func (ts *troubles) edit(l luck, a *app) {
+	names := those(a.files().names(), func(name string) bool { return !strings.HasSuffix(name, "/") && !strings.HasSuffix(name, leaseName) })
+	if len(names) == 0 {
+		return
+	}
+	name, how := oneOf(l, names...), oneOf(l, "chmod", "overwrite", "remove")
+	file := filepath.Join(a.dir, name)
+	var err error
+	switch how {
+	case "chmod":
+		err = os.Chmod(file, 0o666)
+	case "overwrite":
+		err = os.WriteFile(file, []byte("edited"), 0o644)
+	case "remove":
+		err = os.Remove(file)
+	}
+	ts.book.note("%s %s/%s: %v", how, a, name, err) // the mirror may just have removed the file
+}

@@ -1,0 +1,124 @@
+package lives
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The paths that all roles may use. Roles and hosts also have paths of their own.
+const (
+	topPrefix   = "/cfg"
+	appsPrefix  = "/cfg/app"
+	certsPrefix = "/cfg/app/certs"
+	certPath    = "/cfg/app/certs/cert"
+	keyPath     = "/cfg/app/certs/key"
+)
+
+// The last parts of some paths.
+const (
+	extraName    = "sub/extra" // comes and goes, and its directory with it
+	overrideName = "override"  // comes and goes
+	leaseName    = "lease"     // has a TTL
+	editionName  = "edition"   // a stored template that may stop reading a value
+	defaultsName = "defaults"  // a stored template with a default for the override
+)
+
+func isOptional(p string) bool {
+	return strings.HasSuffix(p, extraName) || path.Base(p) == overrideName
+}
+
+func isBelow(p, prefix string) bool {
+	return p == prefix || strings.HasPrefix(p, strings.TrimSuffix(prefix, "/")+"/")
+}
+
+// flaw says which command of an application is the first to fail with a value.
+type flaw string
+
+const (
+	flawless flaw = "good"
+	typo     flaw = "typo"  // the check, and the restart too
+	crash    flaw = "crash" // the restart
+	sickness flaw = "sick"  // only the probe
+)
+
+const (
+	wordMark  = "word#" // begins every word, so that a search finds them in any file
+	everybody = "all"
+)
+
+// word is one version of one path. No other version has its number, so a file or an output shows where its content came from.
+type word struct {
+	number int
+	path   string
+	flaw   flaw
+	victim string // the role that it harms, or everybody
+
+	readsOld bool          // as an edition, it reads the value "old"
+	expires  time.Duration // by the clock of the record; 0: never
+	deploy   *deploy       // that wrote it; nil: it was there from the start
+	judged   bool          // by the law of spread
+}
+
+func (w *word) String() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s%03d_%s_%s", wordMark, w.number, w.flaw, w.victim), "_")
+}
+
+// hasExpired reports false for nil.
+func (w *word) hasExpired(at time.Duration) bool { return w != nil && w.expires > 0 && w.expires <= at }
+
+// value returns what is stored.
+func (w *word) value() string {
+	switch path.Base(w.path) {
+	case defaultsName:
+		return fmt.Sprintf(`{{keyOrDefault %q %q}}`, overrideName, w)
+	case editionName:
+		own := path.Join(appsPrefix, path.Base(path.Dir(w.path)))
+		if w.readsOld {
+			return fmt.Sprintf(`%s {{key "%s/conf"}} {{key "%[2]s/old"}}`, w, own)
+		}
+		return fmt.Sprintf(`%s {{key "%s/conf"}}`, w, own)
+	}
+	return w.String()
+}
+
+// stock is values by path. In a change, nil stands for a removal.
+type stock map[string]*word
+
+func (s stock) paths() []string { return slices.Sorted(maps.Keys(s)) }
+
+// with returns the values after a change.
+func (s stock) with(change stock) stock {
+	after := maps.Clone(s)
+	maps.Copy(after, change)
+	maps.DeleteFunc(after, func(_ string, w *word) bool { return w == nil })
+	return after
+}
+
+// bad returns the paths whose value has a flaw.
+func (s stock) bad() []string {
+	return those(s.paths(), func(p string) bool { return s[p] != nil && s[p].flaw != flawless })
+}
+
+// line returns the words at some paths, as a template prints them.
+func (s stock) line(paths ...string) string {
+	var words []string
+	for _, p := range paths {
+		if s[p] != nil {
+			words = append(words, s[p].String())
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (s stock) String() string {
+	var parts []string
+	for _, p := range s.paths() {
+		parts = append(parts, p+"="+cmp.Or(s.line(p), "(removed)"))
+	}
+	return strings.Join(parts, " ")
+}
