@@ -33,6 +33,11 @@ func simulation(kind string, seeds int) finder {
 	return finder{"crdtstore", "TestSimulationWithAFault", []string{"-sim.only", kind, "-seeds", strconv.Itoa(seeds)}}
 }
 
+// generated is the generated deploys, with a seed that is known to find the bug. A change of the generator may need another one.
+func generated(seed int) finder {
+	return finder{"cmd/syncagent/internal/lives", "TestGeneratedDeploys", []string{"-seed", strconv.Itoa(seed), "-seeds", "1"}}
+}
+
 const (
 	// Edits of a condition, and of a statement.
 	orBug   = "(SAME || BUG)"
@@ -164,7 +169,24 @@ var bugs = []bug{
 	{"trust-root", by("sync/mirror", "TestG8_RootSwappedWhileRunning"), []edit{{`func (r *Root) Check() error {`, `SAME if BUG { return nil };`}}},
 	{"no-retry", by("sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"), []edit{{`limitAttempts && last && !stopped`, orBug}}},
 
+	// Waves and rollouts among unequal hosts.
+	{"wave-trusts-same-text", generated(4191), []edit{{`s.Verdict.Tests = 0`, skipped}}},
+	{"rollout-trusts-same-text", by("cmd/syncagent/internal/lives", "TestG13_CanaryWithAnOverrideProvesNothing"), []edit{
+		{`reached && mode == api.ModeTemplate`, notBug},
+	}},
+	{"write-held-after-rollout", generated(304), []edit{{`parts[i].Version = now.version`, skipped}}},
+	{"stopped-text-exempt", by("agent/mirrors", "TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves"), []edit{
+		{`versionInFiles(view, p.Path) == p.Version`, orBug},
+	}},
+	{"no-canary-for-loners", by("agent/rollout", "TestG13_EverySetGetsACanaryOfItsOwnRound"), []edit{{`agent/rollout/sets.go: len(rest) > 1`, notBug}}},
+	{"repair-stays-refused", generated(30), []edit{{`rest[0].Version.HLC > part[0].Version.HLC`, notBug}}},
+	{"dropped-value-hangs", generated(102), []edit{{`if _, read := now.Get(path); read`, `SAME || BUG`}}},
+	{"service-counts-as-gone", generated(25), []edit{{`time.Since(one.gone) < startGrace`, notBug}}},
+
 	// The restart lock.
+	{"lock-without-check", generated(106), []edit{
+		{`r := job.On(ctx, filepath.Join(lc.o.Dir, lc.j.Summary().Generation))`, `if BUG { c.passed(grant); return c.isClear() }; SAME`},
+	}},
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
 	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},
 	{"lock-forgotten", by("agent/mirrors", "TestG17_HolderKeepsItsLockAndItsGrantOverARestart"), []edit{
