@@ -66,8 +66,7 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 		return diagnoseRemote(ctx, env)
 	}
 	if err != nil {
-		f := cli.Classify(ctx, err)
-		return showFindings(env, []doctor.Finding{{Check: "config", Severity: doctor.SeverityFail, Message: f.Message, Hint: f.Hint}})
+		return showBadConfig(ctx, env, err)
 	}
 	if _, err := env.Dial(); err != nil { // the command line is wrong, and not the host
 		return err
@@ -95,10 +94,16 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 	return showFindings(env, findings)
 }
 
+// showBadConfig reports settings with which no check can run.
+func showBadConfig(ctx context.Context, env *cli.Env, err error) error {
+	f := cli.Classify(ctx, err)
+	return showFindings(env, []doctor.Finding{{Check: "config", Severity: doctor.SeverityFail, Message: f.Message, Hint: f.Hint}})
+}
+
 // diagnoseRemote is doctor for a machine that is no host, and uses the agent of one.
 func diagnoseRemote(ctx context.Context, env *cli.Env) error {
 	if _, err := env.Dial(); err != nil {
-		return err
+		return showBadConfig(ctx, env, err)
 	}
 	limited, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
