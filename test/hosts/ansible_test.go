@@ -87,6 +87,7 @@ func TestAnsible(t *testing.T) {
 
 	t.Log("the guide's hosts lose the first policy, and keep their settings")
 	r.run("web1", "grep ^first_policy: "+config)
+	r.run("web3", "echo 'api: {socket: /run/syncagent/own.sock}' >>"+config+"; systemctl restart syncagent syncagent-services syncagent-mirror@nginx")
 	started := r.run("web1", agentStart)
 	c.passes(on(threeHosts))
 	r.each(onEach(threeHosts, "! grep ^first_policy: "+config), r.run)
