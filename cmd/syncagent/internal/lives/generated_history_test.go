@@ -251,6 +251,9 @@ func (h *history) lookAround() {
 	if n.running() {
 		h.requireDiscretion(n, n.try("status", n.socket()))
 		h.requireDiscretion(n, n.try("hosts", "-l", n.socket()))
+		for _, p := range those(h.deploys[len(h.deploys)-1].change.paths(), n.mayRead) {
+			h.requireDiscretion(n, n.try("hosts", p, n.socket())) // this shows shared output
+		}
 	}
 }
 

@@ -135,8 +135,10 @@ func (h *history) unfinished() string {
 func (h *history) rewriteIfBlamed() {
 	change, runs := stock{}, h.book.all()
 	for _, a := range h.apps() {
-		restart, probe := lastRun(runs, a, "restart"), lastRun(runs, a, "probe")
-		if !a.probe || !h.troubled(a.node, h.opened, h.book.now(), appsDead.is) || restart.at < h.opened || probe.at < h.opened {
+		failedWhileDead := func(r appRun) bool {
+			return r.app == a.String() && r.at >= h.opened && r.result == "failed" && h.troubled(a.node, r.at-tick, r.at+tick, appsDead.is)
+		}
+		if !a.probe || maps.Equal(a.files(), a.wants(h.stock)) || !slices.ContainsFunc(runs, failedWhileDead) {
 			continue
 		}
 		for _, p := range those(h.stock.paths(), func(p string) bool { return a.uses(p) && h.stock[p] != h.atRest[p] }) {
@@ -168,7 +170,9 @@ func (h *history) requireTruth(d *deploy) {
 	case code == cli.ExitOK:
 		h.requireDelivered(d, after)
 	case code == cli.ExitInterrupted, d.interrupted && d.stored: // there was nothing left to continue
-	case len(after.bad()) > 0, !h.healthy(), !h.concernsSomebody(d, after):
+	case len(after.bad()) > 0, !h.healthy():
+	case !h.concernsSomebody(d, after):
+		h.seen.add("not judged", "the failure of a deploy that reloads no application")
 	case d.isRollout() && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
 		h.excuse(expiredMeanwhile)
 	default:
@@ -198,7 +202,11 @@ func (h *history) requireDelivered(d *deploy, after stock) {
 	for _, a := range h.apps() {
 		named := d.isRollout() && strings.Contains(lastLine(d.result), a.node.name)
 		isNew := a.node.joined >= h.opened // the command may not know it, or its services
-		if named || isNew || h.troubled(a.node, h.opened, d.ended, localEdit.is) {
+		if named {
+			continue
+		}
+		if isNew || h.troubled(a.node, h.opened, d.ended, localEdit.is) {
+			h.seen.add("not judged", "exit code 0 on a host that is new or was edited")
 			continue
 		}
 		// Earlier changes of this chapter may still be held, and decide whether a template shows a value.
@@ -232,7 +240,11 @@ func (h *history) requireWayBack(d *deploy, before map[*app]fileTree) {
 	for _, a := range h.apps() {
 		left := h.await(2*time.Minute, func() string {
 			troubled := h.troubled(a.node, h.opened, h.book.now(), func(k troubleKind) bool { return k != slowServices })
-			if troubled || (!takenBack && !h.hasRefused(a, d)) {
+			if !takenBack && !h.hasRefused(a, d) {
+				return ""
+			}
+			if troubled {
+				h.seen.add("not judged", "the way back on a host with a trouble")
 				return ""
 			}
 			if has := a.files(); !maps.Equal(has, before[a]) {

@@ -1,7 +1,6 @@
 package lives
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -95,32 +94,49 @@ func (h *history) standsIn(one, other *app, w *word) bool {
 	sameCommands := (one.check || !other.check) && (one.probe || !other.probe)
 	sameText := one.expand(one.text+one.stored) == other.expand(other.text+other.stored)
 	loners := w.deploy.isRollout() && h.isLikeNoOther(one) && h.isLikeNoOther(other)
-	return !one.notices(w) && ((sameCommands && sameText) || loners)
+	sameWaves := one.waves == other.waves || w.deploy.isRollout()
+	return !one.notices(w) && ((sameCommands && sameText && sameWaves) || loners)
 }
 
 func (h *history) isLikeNoOther(a *app) bool {
 	return strings.Contains(a.text, "{self}") || len(those(h.apps(), func(other *app) bool { return other.program == a.program })) == 1
 }
 
-// passedOtherText reports whether the deploy of a word has given another host of the same template a new text without that word.
+// passedOtherText reports whether another host of the same template ignores a word, and has passed a new text while the store had that word.
 func (h *history) passedOtherText(w *word, l load) bool {
-	runs := h.book.all()[:l.index]
+	after, replaced := w.deploy.before.with(w.deploy.change), h.replacedAt(w)
 	return l.isTemplate() && slices.ContainsFunc(h.apps(), func(a *app) bool {
-		alters := !maps.Equal(a.wants(w.deploy.before), a.wants(w.deploy.before.with(w.deploy.change)))
-		r := lastRun(runs, a, "restart")
-		return a.program == l.program && alters && r.at >= w.deploy.began && r.passed() && !slices.ContainsFunc(runs, func(r appRun) bool {
-			return r.app == a.String() && r.has(w)
+		if a.program != l.program || slices.Contains(a.wants(after).words(), w.String()) {
+			return false
+		}
+		return slices.ContainsFunc(h.book.all()[:l.index], func(r appRun) bool {
+			return r.app == a.String() && r.command == "restart" && r.passed() && w.deploy.began <= r.at && r.at < replaced
 		})
 	})
 }
 
+// replacedAt returns when the deploy began that has replaced a word in the store.
+func (h *history) replacedAt(w *word) time.Duration {
+	for _, d := range h.deploys[slices.Index(h.deploys, w.deploy)+1:] {
+		if _, changes := d.change[w.path]; changes && d.stored {
+			return d.began
+		}
+	}
+	return forever
+}
+
 // wasUnreachable reports whether two hosts could not ask each other, and the second one had a reason to stop waiting.
 func (h *history) wasUnreachable(w *word, canary, second load) bool {
-	from := w.deploy.began
-	apart := h.troubled(canary.node, from, second.at, troubleKind.isAbsence) || h.troubled(second.node, from, second.at, troubleKind.isAbsence)
-	cut := h.troubled(canary.node, from, second.at, networkCut.is) || h.troubled(second.node, from, second.at, networkCut.is)
-	rewritten := slices.ContainsFunc(h.deploys, func(d *deploy) bool { return d != w.deploy && d.began >= from && d.began <= second.at })
-	return cut || (apart && (rewritten || second.at-from >= 5*time.Minute))
+	lately := second.at - 15*time.Second // hosts take some time to connect again
+	separates := func(t *trouble) bool {
+		return t.kind == networkCut && t.touches(canary.node, lately, second.at) != t.touches(second.node, lately, second.at)
+	}
+	if slices.ContainsFunc(h.begun, separates) {
+		return true
+	}
+	absent := h.troubled(canary.node, lately, second.at, troubleKind.isAbsence) || h.troubled(second.node, canary.at, canary.at, troubleKind.isAbsence)
+	rewritten := slices.ContainsFunc(h.deploys, func(d *deploy) bool { return w.deploy.began < d.began && d.began <= second.at })
+	return absent && second.at < h.replacedAt(w) && (rewritten || second.at-w.deploy.began >= 5*time.Minute)
 }
 
 // wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.
