@@ -149,7 +149,7 @@ func (d *Draft) nextStep() string {
 	if d.outdated {
 		return "run this command again, and copy your change from that file; then remove " + shell.Quote(d.dir)
 	}
-	return "`" + d.text.Writes(shell.Quote(d.File)) + "` writes it; then remove " + shell.Quote(d.dir)
+	return "when the text is right, `" + d.text.Writes(shell.Quote(d.File)) + "` writes it; then remove " + shell.Quote(d.dir)
 }
 
 // rescued reports whether an editor that was cut short has left files of its own. They may have text that was not saved.
