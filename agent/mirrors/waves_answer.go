@@ -192,7 +192,7 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 		s.waves.memory.noteRefusedParts(refuser, change)
 	}
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
-	return withOtherParts(own, other.Answer), err
+	return withOtherParts(own, other.Answer, mirrors), err
 }
 
 // withSuccessors replaces the parts of a write by the versions that the store shows now. The gates know only what they have let through,

@@ -233,3 +233,22 @@ func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise two hosts could each wait for the other to finish a write: one that has run a part of it, and one with an override.
+func TestHostThatKeptItsTextDoesNotTryAWriteWhoseOtherPartsWait(t *testing.T) {
+	for _, c := range []struct {
+		sameText    bool
+		other, want wave.Kind
+	}{
+		{true, wave.Waits, wave.Healthy},
+		{true, wave.Tries, wave.Tries},
+		{true, wave.Refused, wave.Refused},
+		{false, wave.Waits, wave.Tries},
+	} {
+		a := newAsked(t)
+		a.each(func(f *fileState) { f.SameText = c.sameText })
+		if got := withOtherParts(a.answer(), wave.Answer{Kind: c.other}, a.states()); got.Kind != c.want {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}

@@ -283,15 +283,23 @@ func (s *state) reachedBy(now map[string]record.Version) (reached []progress.Pat
 	return reached
 }
 
-// withOtherParts returns the answer about a change, given the answer about the other parts of its writes.
-func withOtherParts(own, other wave.Answer) wave.Answer {
+// withOtherParts returns the answer about a change, given the answer about the other parts of its writes. The mirrors have their
+// files for the change.
+func withOtherParts(own, other wave.Answer, mirrors []state) wave.Answer {
 	switch {
 	case own.Kind == wave.Refused:
 	case other.Kind == wave.Refused, own.Kind == wave.Healthy && other.Obstacle.Refused:
 		other.Partial = own.Partial
 		return other
+	case other.Kind == wave.Waits && keptAllTexts(mirrors): // this host has had no turn, and may be waiting for the one that asks
 	case own.Kind == wave.Healthy && (other.Kind == wave.Tries || other.Kind == wave.Waits):
 		return wave.Answer{Kind: wave.Tries, Partial: own.Partial}
 	}
 	return own
+}
+
+// keptAllTexts reports whether the versions that some mirrors were asked about have altered none of their files.
+func keptAllTexts(mirrors []state) bool {
+	altered := func(f fileState) bool { return f.mirrored && !f.SameText }
+	return !slices.ContainsFunc(mirrors, func(m state) bool { return slices.ContainsFunc(m.files, altered) })
 }
