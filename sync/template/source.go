@@ -348,7 +348,8 @@ func (s *Source) latest() *rendering {
 func (s *Source) Uses(path string) (used, file record.Version, ok bool) {
 	last := s.latest()
 	if last.at.IsZero() {
-		return used, file, record.Covers(cmp.Or(s.o.Template.Prefix, "/"), path)
+		isTemplate := s.o.Stored && path == s.o.From // it may lie outside the prefix
+		return used, file, isTemplate || record.Covers(cmp.Or(s.o.Template.Prefix, "/"), path)
 	}
 	used, ok = last.version(path)
 	return used, last.file.Version, ok
