@@ -206,7 +206,7 @@ func (one *Mirror) report(waiting, aside []mirror.Planned, reconnects bool) *api
 	now.changes = one.changes(waiting, aside)
 	m := now.status
 	m.Name = one.service
-	if now.word() == mirror.StateFailing && reconnects {
+	if now.word() == mirror.StateFailing && (reconnects || one.hasLostAgent()) {
 		one.RetryNow()
 		m.State, m.LastError, m.Cause = string(mirror.StateStarting), "", ""
 	}
@@ -243,10 +243,10 @@ func endedOnPurpose(ctx context.Context) bool {
 	return errors.Is(why, interrupt.ErrSignal) || errors.Is(why, ErrHangup) || errors.Is(why, ErrSuperseded) || isEarlierInterrupt(why)
 }
 
-// answerAll answers the agent's questions. A mirror that has just got its read right tries again at once, and reports no fault: that would
-// end a --wait that follows the change of the policy.
+// answerAll answers the agent's questions. A mirror that has just got its agent back, or its read right, tries again at once and reports no
+// fault: that would end a --wait that meets the restart, or follows the change of the policy.
 func (one *Mirror) answerAll(ctx context.Context, c *client.Client, questions []*apiv1.MirrorQuestion) (answers []*apiv1.MirrorAnswer) {
-	recovers := one.hasGotReadRight(ctx, c)
+	recovers := one.hasLostAgent() || one.hasGotReadRight(ctx, c)
 	if recovers {
 		one.RetryNow()
 	}
@@ -259,6 +259,14 @@ func (one *Mirror) answerAll(ctx context.Context, c *client.Client, questions []
 		}
 	}
 	return answers
+}
+
+// hasLostAgent reports whether the mirror has failed because its agent was away. That is over when the agent reads a report, but the state
+// stays until the next pass has ended, with its check, command and probe.
+func (one *Mirror) hasLostAgent() bool {
+	s := one.Mirror.Status()
+	code := codeOf(s.Failure)
+	return s.State == mirror.StateFailing && (code == api.CodeUnreachable || code == api.CodeStopping) && one.stalled() == ""
 }
 
 // hasGotReadRight reports whether the mirror of a prefix has failed for lack of a right that it has by now.

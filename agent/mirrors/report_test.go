@@ -73,6 +73,58 @@ func TestServiceAfterAnOutageOfItsAgent(t *testing.T) {
 	})
 }
 
+// returningAgent is a restartingAgent whose first answer to the mirror takes long, like a pass with a probe. It asks about a path.
+type returningAgent struct {
+	restartingAgent
+	faults atomic.Int32 // answers with a fault
+}
+
+func (a *returningAgent) List(ctx context.Context, _ string, _ func(mirror.File) error) (string, error) {
+	if !a.up.Load() {
+		return "", api.Errorf(api.CodeUnreachable, "no agent")
+	}
+	pause.For(ctx, 4*reconnectTime)
+	return "", errors.New("no list")
+}
+
+func (a *returningAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	for _, answer := range r.Msg.GetAnswers() {
+		if answer.GetFault() != "" {
+			a.faults.Add(1)
+		}
+	}
+	response, err := a.restartingAgent.ReportMirror(ctx, r)
+	if err == nil {
+		response.Msg.Questions = []*apiv1.MirrorQuestion{{Path: "/p/a"}}
+	}
+	return response, err
+}
+
+func TestServiceFailsNoWaitDuringItsFirstPassAfterAnOutage(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := &returningAgent{}
+		m, err := mirror.New(a, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		one := &Mirror{Mirror: m, mode: string(mirror.ModePull), log: quiet()}
+		var serving sync.WaitGroup
+		serving.Go(func() { _ = one.Serve(t.Context(), &client.Client{Mirrors: a}) })
+		t.Cleanup(serving.Wait)
+
+		time.Sleep(time.Minute)
+		a.up.Store(true)
+		time.Sleep(3 * reconnectTime)
+		if a.faults.Load() > 0 || a.failures.Load() > 0 {
+			t.Errorf("%d answers with a fault, and %d reported failures", a.faults.Load(), a.failures.Load())
+		}
+		time.Sleep(3 * reconnectTime)
+		if a.faults.Load() == 0 || a.failures.Load() == 0 {
+			t.Error("a failure of the pass is not reported")
+		}
+	})
+}
+
 // refusingAgent takes the first report, and refuses all others.
 type refusingAgent struct {
 	apiv1connect.MirrorsClient
