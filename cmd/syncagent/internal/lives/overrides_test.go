@@ -127,3 +127,29 @@ func TestG14_WaitForARepairSucceedsBesideAnotherRole(t *testing.T) {
 		})
 	}
 }
+
+// The host with the override has the default without a turn, while its part of the same write waits for the canary.
+func TestG14_WriteOfADefaultAndAFilePassesAHostWithAnOverride(t *testing.T) {
+	withOverrides(t, 3, 0, "waves: [1, all], hold: 2s, rollback: true,", func(f *mixedFleet) {
+		f.depot.run("put", "/config/web/conf", "good site")
+		for _, h := range f.hosts[1:] {
+			mirror := fmt.Sprintf("\nmirrors: [{prefix: /config/web, dir: %s/site, waves: [1, all], hold: 2s, rollback: true, on_change: 'true'}]", h.dir)
+			text, err := os.ReadFile(h.config())
+			must(f.t, err)
+			h.stop()
+			must(f.t, os.WriteFile(h.config(), []byte(strings.Replace(string(text), "\nmirrors: []", mirror, 1)), 0o600))
+			h.start()
+		}
+		time.Sleep(time.Minute)
+		for _, h := range f.hosts[1:] { // the keys choose the canary
+			own, dir := "/config/hosts/"+h.name+"/own", f.defaults("good "+h.name)
+			must(f.t, os.Mkdir(filepath.Join(dir, "web"), 0o755))
+			must(f.t, os.WriteFile(filepath.Join(dir, "web/conf"), []byte(h.name), 0o644))
+			f.depot.run("put", own, "good own", "--wait", "all", "--for", "triggered")
+			time.Sleep(time.Minute)
+			f.depot.run("import", dir, "/config", "--wait", "all", "--for", "triggered", "--timeout", "1m")
+			f.depot.run("rm", own, "--wait", "all", "--for", "triggered")
+			time.Sleep(time.Minute)
+		}
+	})
+}
