@@ -24,9 +24,9 @@ type Text struct {
 	Fill     func(io.Writer) error // writes the present content
 	KeepsEnd bool                  // a last line without a line end stays without one
 
-	ForScripts string                   // the command to use where there is no editor
-	IfEmptied  string                   // the hint for a user who has emptied the file; may be empty
-	Writes     func(file string) string // returns the command that writes a file; its name is quoted
+	ForScripts string                         // the command to use where there is no editor
+	IfEmptied  string                         // the hint for a user who has emptied the file; may be empty
+	Writes     func(quotedFile string) string // returns the command that writes a file
 }
 
 // Draft is the file in which a user edits a text. It has a private directory, which also takes the swap files and backups of the editor.
@@ -80,7 +80,7 @@ func OpenApplied(env *cli.Env, title, fileName string, content []byte, apply str
 			return err
 		},
 		ForScripts: apply + " FILE",
-		Writes:     func(file string) string { return apply + " " + file },
+		Writes:     func(quotedFile string) string { return apply + " " + quotedFile },
 	})
 }
 

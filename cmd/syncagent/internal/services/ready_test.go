@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/alarmcode"
 )
 
 func TestWaitSaysWhatKeepsTheHostFromItsNetwork(t *testing.T) {
@@ -25,12 +26,12 @@ func TestWaitSaysWhatKeepsTheHostFromItsNetwork(t *testing.T) {
 		want, noted string
 	}{
 		"a copy": {
-			status: &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Code: "copied", Message: "it is a copy"}}}, hasServices: true,
+			status: &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Code: alarmcode.Copied, Message: "it is a copy"}}}, hasServices: true,
 			want: "copied: it is a copy",
 		},
 		"no member answers": {status: &apiv1.StatusResponse{Joining: []string{silent}}, want: silent, noted: "syncagent: waiting: " + silent + "\n"},
 		"refused": {
-			status: &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Code: "invitation", Message: "it has ended"}}},
+			status: &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Code: alarmcode.Invitation, Message: "it has ended"}}},
 			want:   "invitation: it has ended", noted: "syncagent: waiting: invitation: it has ended\n",
 		},
 	} {

@@ -59,7 +59,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		KeepsEnd:   opened != nil,
 		ForScripts: "syncagent put PATH @FILE --if-version V",
 		IfEmptied:  "to store an empty value: syncagent put " + shell.Quote(path) + " ''",
-		Writes:     func(file string) string { return "syncagent put " + shell.Quote(path) + " - <" + file },
+		Writes:     func(quotedFile string) string { return "syncagent put " + shell.Quote(path) + " - <" + quotedFile },
 	})
 	if err != nil {
 		return err
