@@ -18,7 +18,7 @@ import (
 const quoted = "bad-Zq8vK2xWm4Tj7Lp9"
 
 const sharingMirror = `mirrors:
-  - {prefix: /app, dir: out, rollback: true, waves: [1, all], hold: 2s, share_output: true, on_change: '! grep -rh bad "$SYNCAGENT_DIR"'}
+  - {prefix: /app, dir: out, rollback: true, waves: [1, all], hold: 2s, share_output: true, on_change: '! grep -hs bad "$SYNCAGENT_DIR"/*'}
 `
 
 // wantOutputOnce runs a command that fails because a canary has refused quoted.
