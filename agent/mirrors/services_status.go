@@ -40,6 +40,7 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 		now := one.state
 		now.key = one.memoryName()
 		now.uses = one.Uses
+		now.expected = one.mayStillReport()
 		now.include, now.exclude = one.Include, one.Exclude
 		if path := one.singleValue(); path != "" {
 			now.uses = []string{path}

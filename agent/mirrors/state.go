@@ -45,6 +45,7 @@ type state struct {
 	files []fileState // for each path that the caller has asked about
 
 	include, exclude []string // its patterns
+	expected         bool     // with gone: see service.mayStillReport
 
 	// And these for its keeper.
 	guarded bool     // see Mirror.guarded; false: not known
