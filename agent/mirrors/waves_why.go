@@ -118,8 +118,8 @@ func pathsBelow(paths []string, prefix string) []string {
 	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !record.Covers(prefix, path) })
 }
 
-// reason says why one of the paths waits at the gate, or for its service; empty: none does. It names other paths only to an asker that may read
-// all of the mirror. It never quotes a command: the one that has stopped a change may belong to a template, or to a wider prefix.
+// reason says why one of the paths waits at the gate, or for its service; empty: none does. It names other paths only to an asker
+// that may read all of the mirror. It never quotes a command: the one that has stopped a change may belong to a template, or to a wider prefix.
 func (s *state) reason(paths []string, mayRead func(path string) bool) string {
 	if s.expected && s.reads(paths) {
 		return "its service does not run, but may still come: the host or its agent is restarting"

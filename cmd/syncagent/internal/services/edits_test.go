@@ -473,7 +473,6 @@ func TestFailedWaitNamesAMissingReadRule(t *testing.T) {
 		"template": `templates: [{name: app, source: /t/key, from_store: true, destination: 'SRV/app'}]`,
 	} {
 		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
 			f := newFleet(t)
 			f.do("put", "/t/key", `{{ key "/p0/only0" }}`)
 			narrow := strings.NewReplacer("@green spare", "@green spare b", "b / rw", "b /t read").Replace(f.do("acl", "show"))
