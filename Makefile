@@ -100,6 +100,9 @@ analyzers = std golang.org/x/tools/... honnef.co/go/tools/go/...
 run_tool  = $(GO) run -modfile=tools/go.mod '-gcflags=all=-dwarf=false -l' $(analyzers:%=-gcflags=%=-dwarf=false)
 linter    = $(run_tool) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
+# With -trimpath, two checkouts would share the linter's results. These name the files of the checkout that was linted first, where
+# neither the exclusions of .golangci.yml nor a nolint comment apply.
+lint: export GOLANGCI_LINT_CACHE ?= $(CURDIR)/bin/lint-cache
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
 	$(GO) vet -tags browser ./...
