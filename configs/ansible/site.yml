@@ -1,5 +1,5 @@
 # An example: a network without a shared file, of all hosts of the group "syncagent". The first of them creates it.
-#   ansible-playbook -i hosts site.yml -e syncagent_package=../dist/syncagent_0.8.0_amd64.deb
+#   ansible-playbook -i hosts site.yml -e syncagent_package=../dist/syncagent_0.9.0_amd64.deb
 # A second run changes nothing. docs/joining.md has a play for hosts that start from a shared file.
 - hosts: syncagent
   become: true
