@@ -65,8 +65,8 @@ func Diagnose(ctx context.Context, c config.Config, client *client.Client, versi
 }
 
 // DiagnoseRemote is Diagnose for an agent on another host. It makes only the checks that need nothing but the agent's answers.
-func DiagnoseRemote(ctx context.Context, client *client.Client, version string) []Finding {
-	d := diagnosis{config: config.Default(), version: version, remote: true}
+func DiagnoseRemote(ctx context.Context, client *client.Client) []Finding {
+	d := diagnosis{config: config.Default(), remote: true}
 	d.askAgent(ctx, client)
 	return d.findings
 }

@@ -107,7 +107,7 @@ func diagnoseRemote(ctx context.Context, env *cli.Env) error {
 	}
 	limited, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	findings := doctor.DiagnoseRemote(limited, env.Agent(), env.Program.BuildInfo().Version)
+	findings := doctor.DiagnoseRemote(limited, env.Agent())
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
