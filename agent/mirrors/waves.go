@@ -71,7 +71,7 @@ type waveGate struct {
 	repeats    bool             // that change is onlyRepeats
 	divisible  bool             // that change isDivisible
 	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
-	reviewed   time.Time        // see reviewHolds
+	reviewed   time.Time        // see reviewSuspensions
 	passes     passes           // of that change
 
 	mu     sync.Mutex
@@ -92,7 +92,7 @@ type decision struct {
 	mirror.Turn
 	brief     string // Why without the files, which not every host may read
 	blocker   wave.Blocker
-	heldBy    wave.Blocker // with Held: see heldValue.By
+	stoppedBy wave.Blocker // with Held: see suspendedValue.By
 	unused    bool         // its turn has come, but another mirror of this host holds a part of the write
 	needsLock bool         // its turn has come, but the mirror lacks its restart lock
 	at, until time.Time    // when it was made, and when to look again
@@ -223,7 +223,7 @@ func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-c
 	g.aside.mu.Lock()
 	rests := len(waiting) == 0 && g.aside.change == ""
 	g.aside.mu.Unlock()
-	if rests && len(g.heldAside()) == 0 {
+	if rests && len(g.suspended()) == 0 {
 		return d, nil
 	}
 	return g.aside.decide(waiting)

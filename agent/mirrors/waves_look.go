@@ -23,7 +23,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	g.updateRoster(change, awaited)
 	hosts, connected := g.roster.hosts, g.roster.connected
 	if g.aside == nil {
-		g.reviewHolds(ctx, hosts)
+		g.reviewSuspensions(ctx, hosts)
 		now = time.Now()
 	}
 	if change == "" {
@@ -79,11 +79,11 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		brief, detail := g.reason(v, hosts, awaited)
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
-		d.passed, d.heldBy = passed, v.Obstacle
+		d.passed, d.stoppedBy = passed, v.Obstacle
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
 	if d.Take || d.Held {
-		g.noteHolds(awaited, d)
+		g.noteSuspensions(awaited, d)
 		g.waitsSince = time.Time{}
 	}
 	if d.Take {
@@ -119,7 +119,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	if last := g.lastVerdict(); last.Result == progress.ResultRefused || last.Result == progress.ResultOpen && last.Change == 0 {
 		g.turn.MayRepair()
 	}
-	if by, refused := g.heldAside().refusalOf(awaited); refused && !o.Refused { // it has taken the place of the stopped change
+	if by, refused := g.suspended().refusalOf(awaited); refused && !o.Refused { // it has taken the place of the stopped change
 		o = by
 	}
 	g.turn.Recall(o)

@@ -29,7 +29,7 @@ const (
 //   - the versions with which a mirror began to fail, so that a host that was failing before stops nobody (waves_blame.go);
 //   - the stopped writes that its mirrors lack, so that no other mirror applies a part of them (waves_writes.go);
 //   - the writes that it has stopped on hosts with other paths, so that a repair releases them (waves_repairs.go);
-//   - which host has refused a value with a TTL behind a stopped change, since a retry there may pass (waves_holds.go).
+//   - which host has refused a value with a TTL behind a stopped change, since a retry there may pass (waves_suspended.go).
 type waveMemory struct {
 	file string
 	log  *slog.Logger
@@ -55,7 +55,7 @@ type gateMemory struct {
 
 	RefusedParts []refusedPart `json:"refused_parts,omitempty"` // the oldest first
 
-	Holds heldValues `json:"holds,omitempty"` // only of a second gate
+	Suspended suspendedValues `json:"holds,omitempty"` // only of a second gate
 
 	// Only the memory with the name ofHost has these.
 	Stops []stop              `json:"stops,omitempty"`

@@ -32,7 +32,7 @@ type claim struct {
 	writes writeSet
 	ready  bool         // its waves would let them through
 	held   string       // why it will not, without names of files; empty: it waits or is ready
-	by     wave.Blocker // with held: see heldValue.By
+	by     wave.Blocker // with held: see suspendedValue.By
 	at     time.Time
 }
 
@@ -72,8 +72,8 @@ func (all *claims) set(gate string, c claim) {
 	all.byGate[gate] = c
 }
 
-// holds reports whether a gate holds the write of a version.
-func (all *claims) holds(p mirror.Planned) bool {
+// stops reports whether a gate has stopped the write of a version.
+func (all *claims) stops(p mirror.Planned) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, c := range all.byGate {
@@ -204,7 +204,7 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
 	mine := claim{writes: writesOf(lacks), ready: v.Take}
 	if v.Held {
-		mine.held, mine.by = own.brief, own.heldBy
+		mine.held, mine.by = own.brief, own.stoppedBy
 	}
 	g.claims.set(g.dir, mine)
 	other, by, blocked := g.claims.blocking(g.dir)
@@ -212,7 +212,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 	case !blocked, v.Held:
 		return own
 	case other.held != "" && !g.mayRepair(other, lacks[0]):
-		own.brief, own.heldBy, own.unused = other.held, other.by, v.Take
+		own.brief, own.stoppedBy, own.unused = other.held, other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
 	case v.Take && (v.Step > 1 || other.held != ""):
 		own.brief = "another mirror of this host waits with a part of the write"

@@ -16,18 +16,18 @@ import (
 // another value may turn out to be the cause. So the gate records who has stopped the value, and goes on asking that host. Once it has
 // passed there, the hold is lifted, and the value waits for a turn like a new one. Silence lifts nothing.
 
-// heldValue is a value that the second gate has held.
-type heldValue struct {
+// suspendedValue is a value that the second gate has held.
+type suspendedValue struct {
 	Version string       `json:"version"`
 	By      wave.Blocker `json:"by,omitzero"` // zero: another mirror of this host
 	Lifted  bool         `json:"lifted,omitempty"`
 }
 
-// heldValues has them by path.
-type heldValues map[string]heldValue
+// suspendedValues has them by path.
+type suspendedValues map[string]suspendedValue
 
 // where returns the versions of those that match.
-func (all heldValues) where(matches func(heldValue) bool) (values []mirror.Planned) {
+func (all suspendedValues) where(matches func(suspendedValue) bool) (values []mirror.Planned) {
 	for path, h := range all {
 		if v, _, err := record.ParseVersion(h.Version); err == nil && matches(h) {
 			values = append(values, mirror.Planned{Path: path, Version: v})
@@ -37,16 +37,16 @@ func (all heldValues) where(matches func(heldValue) bool) (values []mirror.Plann
 	return values
 }
 
-// holds reports whether a version is still held.
-func (all heldValues) holds(p mirror.Planned) bool {
+// has reports whether a version is still held.
+func (all suspendedValues) has(p mirror.Planned) bool {
 	h, known := all[p.Path]
 	return known && !h.Lifted && h.Version == p.Version.String()
 }
 
 // refusalOf returns the refusal of a change that consists of held values; false if it has others.
-func (all heldValues) refusalOf(change []mirror.Planned) (by wave.Blocker, refused bool) {
+func (all suspendedValues) refusalOf(change []mirror.Planned) (by wave.Blocker, refused bool) {
 	for _, p := range change {
-		if !all.holds(p) {
+		if !all.has(p) {
 			return by, false
 		}
 		by = all[p.Path].By
@@ -55,45 +55,47 @@ func (all heldValues) refusalOf(change []mirror.Planned) (by wave.Blocker, refus
 	return by, by.Refused
 }
 
-// heldAside returns what the second gate of this mirror has held. Nobody may change it.
-func (g *waveGate) heldAside() heldValues { return g.memory.get(mirrorOf(g.dir) + asideSuffix).Holds }
+// suspended returns what the second gate of this mirror has held. Nobody may change it.
+func (g *waveGate) suspended() suspendedValues {
+	return g.memory.get(mirrorOf(g.dir) + asideSuffix).Suspended
+}
 
 // lifted returns the values for mirror.Mirror.LiftHolds.
 func (g *waveGate) lifted() []mirror.Planned {
-	return g.heldAside().where(func(h heldValue) bool { return h.Lifted })
+	return g.suspended().where(func(h suspendedValue) bool { return h.Lifted })
 }
 
-// changeHolds saves what fn makes of a copy of the held values.
-func (g *waveGate) changeHolds(fn func(heldValues)) {
+// updateSuspended saves what fn makes of a copy of the held values.
+func (g *waveGate) updateSuspended(fn func(suspendedValues)) {
 	g.memory.update(mirrorOf(g.dir)+asideSuffix, func(m *gateMemory) bool {
-		before := m.Holds
-		m.Holds = heldValues{}
-		maps.Copy(m.Holds, before)
-		fn(m.Holds)
-		return !maps.Equal(before, m.Holds)
+		before := m.Suspended
+		m.Suspended = suspendedValues{}
+		maps.Copy(m.Suspended, before)
+		fn(m.Suspended)
+		return !maps.Equal(before, m.Suspended)
 	})
 }
 
-// noteHolds takes in the decision of either gate. Like the mirror, it holds the write of the culprit, or all if that is not known.
-func (g *waveGate) noteHolds(about []mirror.Planned, d decision) {
+// noteSuspensions takes in the decision of either gate. Like the mirror, it holds the write of the culprit, or all if that is not known.
+func (g *waveGate) noteSuspensions(about []mirror.Planned, d decision) {
 	culprit, known := versionsOf(about)[d.Culprit]
-	d.heldBy.Silent = 0 // it grows with each look
-	g.changeHolds(func(all heldValues) {
+	d.stoppedBy.Silent = 0 // it grows with each look
+	g.updateSuspended(func(all suspendedValues) {
 		for _, p := range about {
 			blamed := !known || p.Version.Write == culprit.Write
 			switch {
 			case d.Take:
 				delete(all, p.Path)
 			case d.Held && blamed && g.aside == nil:
-				all[p.Path] = heldValue{Version: p.Version.String(), By: d.heldBy}
+				all[p.Path] = suspendedValue{Version: p.Version.String(), By: d.stoppedBy}
 			}
 		}
 	})
 }
 
-// reviewHolds lifts the holds whose reason has ended, and forgets values that are gone. The second gate calls it in each look.
-func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
-	held := g.heldAside()
+// reviewSuspensions lifts the holds whose reason has ended, and forgets values that are gone. The second gate calls it in each look.
+func (g *waveGate) reviewSuspensions(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
+	held := g.suspended()
 	if len(held) == 0 || time.Since(g.reviewed) < wave.AskHeld || g.cannotAsk() != "" {
 		return
 	}
@@ -103,7 +105,7 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 		return
 	}
 	byHost := map[wave.ID][]mirror.Planned{}
-	for _, p := range held.where(func(h heldValue) bool { return !h.Lifted }) {
+	for _, p := range held.where(func(h suspendedValue) bool { return !h.Lifted }) {
 		id := held[p.Path].By.Host
 		byHost[id] = append(byHost[id], p)
 	}
@@ -111,16 +113,16 @@ func (g *waveGate) reviewHolds(ctx context.Context, hosts map[wave.ID]p2p.PeerSt
 	for id, values := range byHost {
 		switch {
 		case id == wave.ID{}:
-			free = append(free, slices.DeleteFunc(values, g.claims.holds)...)
+			free = append(free, slices.DeleteFunc(values, g.claims.stops)...)
 		case hosts[id].Member: // a refusal stands after its host has left
 			free = append(free, g.passedAt(ctx, hosts[id].Peer, values)...)
 		}
 	}
-	g.changeHolds(func(all heldValues) {
+	g.updateSuspended(func(all suspendedValues) {
 		for _, p := range free {
-			all[p.Path] = heldValue{Version: p.Version.String(), Lifted: true}
+			all[p.Path] = suspendedValue{Version: p.Version.String(), Lifted: true}
 		}
-		maps.DeleteFunc(all, func(path string, h heldValue) bool { return stored[path].version.String() != h.Version })
+		maps.DeleteFunc(all, func(path string, h suspendedValue) bool { return stored[path].version.String() != h.Version })
 	})
 }
 
