@@ -144,7 +144,7 @@ func (s *state) lockState() lockState {
 func (g *waveGate) setLock(to lockState) {
 	for _, one := range []*waveGate{g, g.aside} {
 		one.mu.Lock()
-		one.lock = to
+		one.noted.lock = to
 		one.mu.Unlock()
 	}
 }
@@ -152,7 +152,7 @@ func (g *waveGate) setLock(to lockState) {
 func (g *waveGate) lockState() lockState {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.lock
+	return g.noted.lock
 }
 
 // verdictWithLock returns the verdict of the waves as it applies to a mirror with a lock.
@@ -160,7 +160,7 @@ func (g *waveGate) lockState() lockState {
 // A host that holds the lock and fails goes first: a canary that comes before it would wait for the lock, and the repair for that
 // canary. And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
 func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict {
-	if v.Take || time.Since(g.arrived) < firstAfter {
+	if v.Take || time.Since(g.asked.since) < firstAfter {
 		return v
 	}
 	repairs := !v.Held && g.locks.holdsAndFails(lock)

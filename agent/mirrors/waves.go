@@ -63,28 +63,74 @@ type waveGate struct {
 	aside  *waveGate    // see newGate; nil: this is such a gate
 	wake   pause.Signal // of run, for both gates
 
-	// Only the look that runs uses these.
-	turn       *wave.Turn
-	roster     roster
-	before     []mirror.Planned // the change of the last look
-	arrived    time.Time        // of that change
-	repeats    bool             // that change is onlyRepeats
-	divisible  bool             // that change isDivisible
-	waitsSince time.Time        // the first change came that has been neither held nor taken; zero: none
-	reviewed   time.Time        // see reviewSuspensions
-	passes     passes           // of that change
+	// Only the running look uses these fields, so they need no mutex.
+	lookState
+	asked askedChange
 
-	mu     sync.Mutex
-	change string                    // names what waits for other hosts
-	queued map[string]record.Version // the same by path; empty once it may go live
-	skips  []mirror.Planned          // see skippedBy
-	parts  partTurns
-	last   decision      // about that change
-	news   news          // about that change, or about the last one if none waits
-	lock   lockState     // of the mirror
-	called bool          // by its guide or by the host that stopped it, since the last look began
-	looked chan struct{} // closed when the look that runs has ended; nil: none runs
-	mirror state         // the last one; for a second gate without a verdict
+	// mu guards the fields below it.
+	mu      sync.Mutex
+	current currentChange // the change at the gate, and the decision about it
+	looks   lookSchedule  // whether a look runs, and whether the next one is wanted early
+	noted   notedMirror   // what the mirror has last said about itself
+	parts   partTurns     // which part of a change has its turn ahead of the rest; see waves_part.go
+	news    news          // what the gate tells the hosts whose guide it is; it outlasts the change by a minute
+}
+
+// currentChange is the change at a gate. Its fields give the state of the gate. arrive replaces all of them together.
+type currentChange struct {
+	// name is a hash of the paths and versions that wait for other hosts. It is empty if there are none.
+	name string
+	// queued has those versions by path, until the gate opens. Other hosts that ask are told that they wait here.
+	queued map[string]record.Version
+	// skips are the versions that the change has replaced before the mirror had them. The gate claims their writes, too.
+	skips []mirror.Planned
+	// last is the newest decision about the change.
+	last decision
+}
+
+// lookSchedule says, together with decision.until, when decide starts the next look.
+type lookSchedule struct {
+	// running is closed when the running look ends. It is nil while no look runs.
+	running chan struct{}
+	// called says that the guide, or the host that stopped the change, has announced something new. It brings the next look forward,
+	// and is cleared when decide starts that look.
+	called bool
+}
+
+// notedMirror is what a gate knows about its mirror. Only note writes it, whatever the state of the gate.
+type notedMirror struct {
+	// state describes the mirror. A second gate gets only its status, template and commands.
+	state state
+	// lock names the mirror's restart lock, and says whether the waiting change still lacks it.
+	lock lockState
+}
+
+// lookState is what one look leaves for the next, even if that is about another change.
+type lookState struct {
+	// turn applies the rules of the waves, and remembers the answers of other hosts. The first look creates it.
+	turn *wave.Turn
+	// roster lists the other hosts. Each look updates it first.
+	roster roster
+	// waitsSince is when the present wait began. Later writes do not restart it. It is zero from a look that finds the gate idle,
+	// stopped or open, until a look begins with another change.
+	waitsSince time.Time
+	// reviewedAt is when a second gate last asked whether its suspended values have passed. It stays zero in a first gate.
+	reviewedAt time.Time
+}
+
+// askedChange is the change that the looks ask other hosts about. It lags behind currentChange until a look begins with the new change.
+// A look that finds the gate idle clears values and passes. The other fields then still describe the last change.
+type askedChange struct {
+	// values are the versions of the change, the newest first.
+	values []mirror.Planned
+	// since is when the first look at these versions began to ask.
+	since time.Time
+	// repeats says that the values have the same content as those they replace. Other hosts then need not have run any test with them.
+	repeats bool
+	// divisible says that a part of the change may have its turn first, because it has several writes and a value with a TTL.
+	divisible bool
+	// passes are signed statements of other hosts that they have run the change. Only large networks use them.
+	passes passes
 }
 
 // decision is the result of a look.
@@ -190,21 +236,21 @@ func (g *waveGate) note(s *state) {
 func (g *waveGate) setMirror(s state) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.mirror = s
+	g.noted.state = s
 }
 
 // isStepped reports whether the mirror takes the steps of rollouts.
 func (g *waveGate) isStepped() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.mirror.status.GetRollouts()
+	return g.noted.state.status.GetRollouts()
 }
 
 // lastVerdict returns state.last as the gate has noted it.
 func (g *waveGate) lastVerdict() progress.Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.mirror.last
+	return g.noted.state.last
 }
 
 // snapshot returns the gate at this moment, without what is in the memory. It returns nil for no gate.
@@ -215,13 +261,13 @@ func (g *waveGate) snapshot() *gateState {
 	aside := g.aside.snapshot()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.queued, last: g.last, news: g.news, aside: aside}
+	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.current.queued, last: g.current.last, news: g.news, aside: aside}
 }
 
 // decideAside is decide for the values that a mirror has set aside. The second gate rests while none waits or is held.
 func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-chan struct{}) {
 	g.aside.mu.Lock()
-	rests := len(waiting) == 0 && g.aside.change == ""
+	rests := len(waiting) == 0 && g.aside.current.name == ""
 	g.aside.mu.Unlock()
 	if rests && len(g.suspended()) == 0 {
 		return d, nil
@@ -247,27 +293,27 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if soon := g.last.at.Add(callGap); g.called && !g.last.Take && soon.Before(g.last.until) {
-		g.last.until = soon
+	if soon := g.current.last.at.Add(callGap); g.looks.called && !g.current.last.Take && soon.Before(g.current.last.until) {
+		g.current.last.until = soon
 	}
-	hasGotLock := g.last.needsLock && !g.lock.lacks
-	if g.looked == nil && (hasGotLock || !now.Before(g.last.until)) {
-		g.called = false
+	hasGotLock := g.current.last.needsLock && !g.noted.lock.lacks
+	if g.looks.running == nil && (hasGotLock || !now.Before(g.current.last.until)) {
+		g.looks.called = false
 		g.startLook(change, awaited)
 	}
-	d = g.last
+	d = g.current.last
 	if d.Take && len(later) > 0 { // the look at a part has just ended
 		d.Turn, d.until = mirror.Turn{Why: "it has just come"}, now
 	}
 	d.released = g.parts.releasedOf(pending, whole)
-	return d, g.looked
+	return d, g.looks.running
 }
 
 // narrow returns the versions of a change that the gate asks about, and claims the others.
 func (g *waveGate) narrow(whole []mirror.Planned) (asked, later []mirror.Planned) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	asked, later = g.parts.narrow(whole, g.last.Held)
+	asked, later = g.parts.narrow(whole, g.current.last.Held)
 	g.claims.set(g.dir+laterSuffix, claim{writes: writesOf(later)})
 	return asked, later
 }
@@ -275,7 +321,7 @@ func (g *waveGate) narrow(whole []mirror.Planned) (asked, later []mirror.Planned
 func (g *waveGate) isNew(change string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return change != g.change || g.last.at.IsZero()
+	return change != g.current.name || g.current.last.at.IsZero()
 }
 
 // arrive takes in another change.
@@ -286,10 +332,10 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.change, g.queued, g.skips = change, versionsOf(awaited), skips
-	g.last = decision{Turn: mirror.Turn{Take: true}, at: now}
+	g.current = currentChange{name: change, queued: versionsOf(awaited), skips: skips}
+	g.current.last = decision{Turn: mirror.Turn{Take: true}, at: now}
 	if change != "" {
-		g.last.Turn = mirror.Turn{Why: "it has just come"}
+		g.current.last.Turn = mirror.Turn{Why: "it has just come"}
 		g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now})
 		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	}
@@ -299,26 +345,26 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 // startLook begins to decide about a change. The caller holds mu.
 func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
 	looked := make(chan struct{})
-	skips := g.skips
+	skips := g.current.skips
 	started := g.start(func(ctx context.Context) {
 		d := g.look(ctx, change, awaited, skips)
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if change == g.change && ctx.Err() == nil {
-			g.last, g.queued = d, versionsOf(awaited)
+		if change == g.current.name && ctx.Err() == nil {
+			g.current.last, g.current.queued = d, versionsOf(awaited)
 			if d.Take {
-				g.queued = nil
+				g.current.queued = nil
 			}
 		}
 		if ctx.Err() == nil {
 			g.parts.conclude(awaited, d)
 		}
-		g.looked = nil
+		g.looks.running = nil
 		close(looked)
 	})
 	if started {
-		g.looked = looked
+		g.looks.running = looked
 	} else {
-		g.last.until = time.Now().Add(time.Second)
+		g.current.last.until = time.Now().Add(time.Second)
 	}
 }

@@ -90,7 +90,7 @@ func (a *asked) outOfTurn() {
 
 // wait has the change wait at the gate.
 func (a *asked) wait(o wave.Blocker) {
-	a.gate.queued, a.gate.last = versionsOf(a.change), decision{blocker: o, at: a.now}
+	a.gate.current.queued, a.gate.current.last = versionsOf(a.change), decision{blocker: o, at: a.now}
 }
 
 // failedAt has the mirror fail since a version of the older path.
@@ -176,13 +176,13 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 		{"it holds it behind another change", func(a *asked) { a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
 		{"it ran it, and holds another change", func(a *asked) {
 			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"})
-			a.gate.queued = nil
+			a.gate.current.queued = nil
 		}, healthy},
 		{"it holds a file that is deleted by now", func(a *asked) {
 			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
-			a.gate.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
+			a.gate.current.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
 		}, wave.Answer{Kind: wave.Waits}},
-		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
+		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.current.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
 		{"it has refused a backend behind a change that the others run", func(a *asked) { a.refuseAside(progress.ResultRefused) }, apart},
 		{"it has refused a backend, and tries the repair before it", func(a *asked) { a.refuseAside(progress.ResultOpen) }, tries},
 		{"it refuses backends that have taken the place of a repaired change", func(a *asked) {

@@ -38,7 +38,7 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 		answer, err := g.ask(ctx, host, change, follower)
 		switch {
 		case err == nil:
-		case g.stopping.before(host, g.before, g.arrived):
+		case g.stopping.before(host, g.asked.values, g.asked.since):
 			answer.Kind = wave.NotParticipating
 		case errors.Is(err, p2p.ErrNotConnected):
 			answer.Kind = wave.Away
@@ -75,7 +75,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 			decided = next.Kind != wave.Healthy && next.Kind != wave.NotParticipating
 		}
 		all.passed = append(all.passed, next.passed...)
-		seeksPart := g.divisible && all.Kind != wave.Refused
+		seeksPart := g.asked.divisible && all.Kind != wave.Refused
 		if last || (decided && !seeksPart) {
 			break
 		}
@@ -124,7 +124,7 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 func (g *waveGate) pageQuestion(page []mirror.Planned) *apiv1.WaveQuestion {
 	question := g.question(page)
 	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.suspended().has) // that host may still have it aside
-	if g.repeats {
+	if g.asked.repeats {
 		withoutProof(question)
 	}
 	return question

@@ -89,7 +89,7 @@ func (s *Set) takeCall(topic []byte) {
 
 // wakeHeld has the gates look again that a host has stopped. That host has said that it works, so its refusal may have ended.
 func (s *Set) wakeHeld(by wave.ID) {
-	s.wakeGates(func(g *waveGate) bool { return g.last.Held && g.last.stoppedBy.Host == by })
+	s.wakeGates(func(g *waveGate) bool { return g.current.last.Held && g.current.last.stoppedBy.Host == by })
 }
 
 // wakeGates has the gates look again that wait with a change and are concerned. It holds the mu of a gate while it asks.
@@ -109,8 +109,8 @@ func (s *Set) wakeGates(concerned func(*waveGate) bool) {
 func (g *waveGate) wakeIf(concerned func(*waveGate) bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.change != "" && concerned(g) {
-		g.called = true
+	if g.current.name != "" && concerned(g) {
+		g.looks.called = true
 		g.wake.Notify()
 	}
 }

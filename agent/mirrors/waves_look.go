@@ -27,7 +27,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		now = time.Now()
 	}
 	if change == "" {
-		g.before, g.waitsSince, g.passes = nil, time.Time{}, nil
+		g.asked.values, g.waitsSince, g.asked.passes = nil, time.Time{}, nil
 		g.expireNews()
 		g.turn.Idle()
 		g.turn.See(now, connected)
@@ -37,10 +37,10 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		g.setNews(change, news{})
 		return decision{Turn: mirror.Turn{Why: why}, at: now, until: now.Add(time.Second)}
 	}
-	if !slices.Equal(g.before, awaited) {
+	if !slices.Equal(g.asked.values, awaited) {
 		g.begin(change, awaited)
 		g.turn.SetExpiring(g.Tests&testsTemplate != 0 && len(expiringOf(g.Store, awaited)) == len(awaited))
-		g.repeats, g.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
+		g.asked.repeats, g.asked.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
 	}
 	g.turn.Members(g.roster.readers)
 	g.seeAskers(now)
@@ -56,7 +56,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 			if g.LockOnly {
 				answers[id] = withoutCheckRefusal(r.Answer)
 			}
-			if !g.divisible || len(r.passed) <= len(passed) {
+			if !g.asked.divisible || len(r.passed) <= len(passed) {
 				continue
 			}
 			if part := passedWrites(awaited, skips, r.passed); len(part) > len(passed) {
@@ -123,9 +123,9 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 		o = by
 	}
 	g.turn.Recall(o)
-	g.before, g.arrived = awaited, time.Now()
-	g.waitsSince = cmp.Or(g.waitsSince, g.arrived)
-	g.passes = passes{}
+	g.asked.values, g.asked.since = awaited, time.Now()
+	g.waitsSince = cmp.Or(g.waitsSince, g.asked.since)
+	g.asked.passes = passes{}
 }
 
 // reason says why a change waits: for which host, and in the detail in which step and because of which file.

@@ -38,7 +38,7 @@ type news struct {
 // topic names a change, and all else that the verdict on it depends on. The caller holds mu.
 func (g *waveGate) topic(change []mirror.Planned) []byte {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%q %d %d %q %t\n", g.Steps, g.hold(), g.Tests, g.mirror.template, g.aside == nil)
+	fmt.Fprintf(sum, "%q %d %d %q %t\n", g.Steps, g.hold(), g.Tests, g.noted.state.template, g.aside == nil)
 	for _, p := range change {
 		fmt.Fprintf(sum, "%q %s %s\n", p.Path, p.Version, p.Had)
 	}
@@ -53,13 +53,13 @@ func (g *waveGate) follower(change []mirror.Planned) *apiv1.WaveFollower {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return &apiv1.WaveFollower{
-		HoldMs: g.hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.passes)), HasRoll: len(g.turn.Roll()) > 0, Follows: g.turn.SeeksGuide(),
+		HoldMs: g.hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.asked.passes)), HasRoll: len(g.turn.Roll()) > 0, Follows: g.turn.SeeksGuide(),
 	}
 }
 
 // newsOf returns the news after a look.
 func (g *waveGate) newsOf(v wave.Verdict, change []mirror.Planned) news {
-	n := news{topic: g.follower(change).GetTopic(), change: change, at: time.Now(), verdict: v, passes: g.passes.list()}
+	n := news{topic: g.follower(change).GetTopic(), change: change, at: time.Now(), verdict: v, passes: g.asked.passes.list()}
 	if roll := g.turn.Roll(); len(roll) <= maxRoll {
 		n.roll = roll
 	}
@@ -70,7 +70,7 @@ func (g *waveGate) newsOf(v wave.Verdict, change []mirror.Planned) news {
 func (g *waveGate) setNews(change string, n news) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if change == g.change {
+	if change == g.current.name {
 		g.replaceNews(n)
 	}
 }

@@ -117,7 +117,7 @@ func (g *waveGate) addPasses(replies map[wave.ID]reply, hosts map[wave.ID]p2p.Pe
 			if !isSigned(m, g.Network, questions()) { // it has put other questions, so the rest will not fit either
 				break
 			}
-			g.passes[p.Host] = p
+			g.asked.passes[p.Host] = p
 		}
 	}
 	g.setPasses(change)
@@ -156,7 +156,7 @@ func (g *waveGate) readPass(m *apiv1.WavePass, hosts map[wave.ID]p2p.PeerStatus)
 		p.Hosts = max(p.Hosts, int(min(s.GetHosts(), math.MaxUint16)))
 	}
 	p.At = time.Now().Add(-max(now.Sub(p.signed), 0))
-	return p, hosts[p.Host].Member && p.signed.After(g.passes[p.Host].signed)
+	return p, hosts[p.Host].Member && p.signed.After(g.asked.passes[p.Host].signed)
 }
 
 // isSigned reports whether the host of a pass has signed the answers to all questions.
@@ -168,9 +168,9 @@ func isSigned(m *apiv1.WavePass, network record.NetworkID, questions [][sha256.S
 
 // setPasses gives the turn the passes that still count.
 func (g *waveGate) setPasses(change []mirror.Planned) {
-	maps.DeleteFunc(g.passes, func(_ wave.ID, p pass) bool { return time.Since(p.At) > passLife || !g.turn.Follows() })
+	maps.DeleteFunc(g.asked.passes, func(_ wave.ID, p pass) bool { return time.Since(p.At) > passLife || !g.turn.Follows() })
 	var list []wave.Pass
-	for _, p := range g.passes {
+	for _, p := range g.asked.passes {
 		list = append(list, p.Pass)
 	}
 	var stoppedBy []wave.ID

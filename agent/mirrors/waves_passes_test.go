@@ -70,15 +70,15 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 			p := &apiv1.WavePass{Host: h.host[:], Signatures: []*apiv1.WaveSignature{signature}}
 			h.forge(p)
 			time.Sleep(h.age)
-			g.passes = passes{}
+			g.asked.passes = passes{}
 			hosts := map[wave.ID]p2p.PeerStatus{g.place(h.host): {Peer: h.host, Member: h.member}}
 			g.addPasses(map[wave.ID]reply{{2}: {news: &apiv1.WaveNews{Passes: []*apiv1.WavePass{p}}}}, hosts, change)
-			if counts := len(g.passes) > 0; counts != (name == "") {
+			if counts := len(g.asked.passes) > 0; counts != (name == "") {
 				t.Errorf("%q: the pass counts: %t", name, counts)
 			}
 			time.Sleep(passLife + time.Second)
 			g.setPasses(change)
-			if len(g.passes) > 0 {
+			if len(g.asked.passes) > 0 {
 				t.Errorf("%q: the pass does not expire", name)
 			}
 		}

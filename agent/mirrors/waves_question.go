@@ -24,9 +24,9 @@ func pagesOf(change []mirror.Planned) [][]mirror.Planned {
 func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.mirror.template, Change: waitingValues(change)}
+	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.noted.state.template, Change: waitingValues(change)}
 	for _, v := range q.GetChange() {
-		v.Command = record.AnyCovers(g.mirror.commands, v.GetPath())
+		v.Command = record.AnyCovers(g.noted.state.commands, v.GetPath())
 	}
 	return q
 }

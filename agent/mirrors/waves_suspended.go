@@ -96,10 +96,10 @@ func (g *waveGate) noteSuspensions(about []mirror.Planned, d decision) {
 // reviewSuspensions lifts the holds whose reason has ended, and forgets values that are gone. The second gate calls it in each look.
 func (g *waveGate) reviewSuspensions(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
 	held := g.suspended()
-	if len(held) == 0 || time.Since(g.reviewed) < wave.AskHeld || g.cannotAsk() != "" {
+	if len(held) == 0 || time.Since(g.reviewedAt) < wave.AskHeld || g.cannotAsk() != "" {
 		return
 	}
-	g.reviewed = time.Now()
+	g.reviewedAt = time.Now()
 	stored, err := storedAt(g.Store, slices.Collect(maps.Keys(held)))
 	if err != nil { // the agent stops
 		return
