@@ -10,7 +10,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/source"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
@@ -215,7 +215,7 @@ func TestConfirmationThatSkipsALargeFileForcesNoChange(t *testing.T) {
 		w := worldOf(t, 0, []hostKind{{}})
 		h, before := w.hosts[0], w.state()
 		store := staging.New(w.store, h.key, func() bool { return true }, staging.OpenTaken(t.TempDir()))
-		m, err := mirror.New(fullSource{Source{direct: kv.NewDirect(store)}}, mirror.Options{
+		m, err := mirror.New(fullSource{source.InAgent(store)}, mirror.Options{
 			Prefix: "/app", Dir: h.out(), StateDir: t.TempDir(), Waves: []string{"1", "all"}, NoWatch: true, Log: quiet(),
 		})
 		w.must(err)

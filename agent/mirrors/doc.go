@@ -31,9 +31,7 @@
 //
 //	mirror.go      joins a mirror or template with its commands
 //	settings.go    turns settings into options; self.go replaces {self} in them
-//	source*.go     reads values and writes edits, directly or over HTTP (transport.go); source_incoming.go asks for large values on their way
-//	forward*.go    keeps a deleted value away after a failover to an agent that lacks the delete
-//	template_*.go  gives a template one state of the store, and caches its values
+//	source.go      offers the Source of agent/internal/source, which reads values and writes edits, in the agent or over HTTP
 //	state*.go      describes the mirror, and converts that record to a report and back
 //	report.go      sends the reports of a service; start.go reports for one that is still starting
 //

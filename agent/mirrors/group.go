@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/source"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
@@ -138,7 +138,7 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	if takesRollouts(mc.Mode) {
 		store = store.Files()
 	}
-	one, err := New(mc, Source{direct: kv.NewDirect(store)}, setup)
+	one, err := New(mc, source.InAgent(store), setup)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why
 	}
-	one, err := NewTemplate(tc, file, Source{direct: kv.NewDirect(s.o.Store.Files())}, setup)
+	one, err := NewTemplate(tc, file, source.InAgent(s.o.Store.Files()), setup)
 	if err != nil {
 		return nil, err
 	}

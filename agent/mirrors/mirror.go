@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/source"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
@@ -107,10 +108,10 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 		return nil, err
 	}
 	if plain, ok := src.(Source); ok {
-		plain.log = s.Log
+		plain = source.WithLog(plain, s.Log)
 		if mc.Mode != string(mirror.ModePush) {
 			isPreview := func() bool { return one.Identity() == mirror.Identity{} } // only Run and Once open the journal
-			plain.forward = newForwardOnly(plain.Client, s, one.target, isPreview)
+			plain = source.WithFailover(plain, source.Failover{StateDir: s.StateDir, Target: one.target, Log: s.Log, IsPreview: isPreview})
 		}
 		src = plain
 		one.source = &plain
@@ -121,31 +122,32 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 
 // NewTemplate is New for a template that is rendered to a file.
 func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s Setup) (*Mirror, error) {
-	kind, source := "template", templateOptions(tc, file)
+	kind, rendering := "template", templateOptions(tc, file)
 	if s.Shell {
 		kind = "render" // as the journals of syncagent render have it
 	}
-	source.Log, source.Once = s.Log, s.Once
+	rendering.Log, rendering.Once = s.Log, s.Once
 	if !s.Once {
-		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
+		rendering.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	var ofAgent *Source
 	if plain, ok := store.(Source); ok {
+		var hasText func() bool
 		if !s.Once {
-			plain.forward = newForwardOnly(plain.Client, s, tc.Destination, func() bool { return false })
-			plain.hasText = func() bool { return len(one.template.LastValues()) > 0 }
+			plain = source.WithFailover(plain, source.Failover{StateDir: s.StateDir, Target: tc.Destination, Log: s.Log})
+			hasText = func() bool { return len(one.template.LastValues()) > 0 }
 		}
 		ofAgent = &plain
-		store = &cachingSource{Source: plain}
+		store = source.WithCache(plain, hasText)
 	}
 	if err == nil {
 		one.source = ofAgent
 		if !s.Once && !tc.StrictExpiry {
-			source.Keep = askAgent(one.ask)
+			rendering.Keep = askAgent(one.ask)
 		}
 		o.File, one.target = filepath.Base(file), file
-		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, source)
+		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, rendering)
 		one.Mirror, err = mirror.New(one.template, o)
 	}
 	return one, err

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/source"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -46,7 +47,7 @@ func prepareBy(c *client.Client) preparer {
 // from half a store. Nor must the first fill of a directory with waves, which waits for no other host, be a part of the store.
 func (one *Mirror) await(ctx context.Context) error {
 	if one.source != nil && !one.once { // a single run reports what is missing instead
-		one.source.awaitFirstSync(ctx, one.log)
+		source.AwaitFirstSync(ctx, *one.source, one.log)
 	}
 	if steps, _ := one.Waves(); one.mode != string(mirror.ModeBoth) && one.template == nil && len(steps) == 0 {
 		return nil

@@ -128,8 +128,7 @@ func TestCensusIsTakenOnlyWhereItIsNeeded(t *testing.T) {
 
 func TestOnlyAListOfExpiringValuesNeedsACensus(t *testing.T) {
 	t.Parallel()
-	_, store := ownStore(t, "me / rw")
-	awaitJudged(t, store)
+	store := loneStore(t)
 	write(t, store, crdtstore.Op{Path: "/web/a", Value: []byte("1"), Expires: time.Now().Add(time.Hour)})
 	write(t, store, crdtstore.Op{Path: "/plain/a", Value: []byte("1")})
 	for text, want := range map[string]bool{`{{ len (ls "web") }}`: true, `{{ len (ls "plain") }}`: false, `{{ key "web/a" }}`: false} {

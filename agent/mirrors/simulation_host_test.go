@@ -25,6 +25,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/internal/renewal"
+	"syncagent/agent/internal/source"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -208,12 +209,12 @@ func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Lo
 	if !h.both && !h.push {
 		store = store.Files()
 	}
-	source, setup := Source{direct: kv.NewDirect(store)}, Setup{StateDir: filepath.Join(h.top, "state"), Log: log, Poll: simPoll}
+	values, setup := source.InAgent(store), Setup{StateDir: filepath.Join(h.top, "state"), Log: log, Poll: simPoll}
 	var err error
 	if h.template {
-		service, err = NewTemplate(&c.Templates[0], c.Templates[0].Destination, source, setup)
+		service, err = NewTemplate(&c.Templates[0], c.Templates[0].Destination, values, setup)
 	} else {
-		service, err = New(&c.Mirrors[0], source, setup)
+		service, err = New(&c.Mirrors[0], values, setup)
 	}
 	h.w.must(err)
 	return service

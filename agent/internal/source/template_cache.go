@@ -1,4 +1,4 @@
-package mirrors
+package source
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )
 
@@ -19,6 +20,19 @@ import (
 type cachingSource struct {
 	Source
 	kept atomic.Pointer[valueCache] // nil while a View has it: another one must not wait for a template that hangs
+}
+
+// Callers find these methods by type assertions, which would fail silently.
+var (
+	_ mirror.Source    = (*cachingSource)(nil) // templates fetch earlier versions through it
+	_ mirror.Renewer   = (*cachingSource)(nil)
+	_ template.Awaiter = (*cachingSource)(nil)
+)
+
+// WithCache returns the store for one template. HasText reports whether that template has read values before; it may be nil.
+func WithCache(s Source, hasText func() bool) template.Store {
+	s.hasText = hasText
+	return &cachingSource{Source: s}
 }
 
 // View implements template.Store.

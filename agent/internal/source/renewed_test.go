@@ -1,6 +1,7 @@
-package mirrors
+package source
 
 import (
+	"log/slog"
 	"maps"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, when := range []string{"at first", "after a restart"} {
-		files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(dir, quiet())).Files()
+		files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(dir, slog.New(slog.DiscardHandler))).Files()
 		renewed := map[string]bool{}
 		_, err := Source{direct: kv.NewDirect(files)}.List(t.Context(), "/p", func(f mirror.File) error {
 			renewed[f.Path] = f.Renewed
@@ -56,7 +57,7 @@ func TestLifetimeSaysWhetherAValueExtendsItsPredecessor(t *testing.T) {
 	} {
 		write(t, store, op)
 	}
-	files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(t.TempDir(), quiet())).Files()
+	files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(t.TempDir(), slog.New(slog.DiscardHandler))).Files()
 	source, versions := Source{direct: kv.NewDirect(files)}, map[string]record.Version{}
 	_, err := source.List(t.Context(), "/p", func(f mirror.File) error {
 		versions[f.Path] = f.Version

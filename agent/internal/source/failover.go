@@ -1,4 +1,4 @@
-package mirrors
+package source
 
 import (
 	"cmp"
@@ -12,14 +12,13 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/client"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
 // forwardOnly is the transport of a mirror or template with several agents. The journal keeps a file from going back to an earlier
 // version, but has nothing of a file that is gone. So this remembers the deletes that pass through it, and hides every value that is
-// older than the delete of its path. forward_review.go decides when a delete stops counting.
+// older than the delete of its path. failover_review.go decides when a delete stops counting.
 type forwardOnly struct {
 	overHTTP
 	log       *slog.Logger
@@ -38,15 +37,29 @@ type forwardOnly struct {
 // the file returns at once if the rollout is taken back.
 var byRollout = record.Version{HLC: 1}
 
-// newForwardOnly returns nil unless there is a client with several agents. Target is the directory or file.
-func newForwardOnly(c *client.Client, s Setup, target string, isPreview func() bool) *forwardOnly {
-	if c == nil || c.Agents() < 2 {
-		return nil
+// Failover has the options of WithFailover.
+type Failover struct {
+	// StateDir is the directory for journals. The record of deletes is saved there.
+	StateDir string
+	// Target is the directory of the mirror, or the destination of the template. The record of deletes is named after it.
+	Target string
+	// Log gets warnings. It may be nil.
+	Log *slog.Logger
+	// IsPreview reports whether the mirror only shows what it would do, so that nothing may be saved. Nil means that it never does.
+	IsPreview func() bool
+}
+
+// WithFailover returns a copy of s that keeps a deleted value away when its client moves to an agent that lacks the delete.
+// It returns s itself unless s has a client with several agents.
+func WithFailover(s Source, o Failover) Source {
+	if s.Client == nil || s.Client.Agents() < 2 {
+		return s
 	}
-	return &forwardOnly{
-		overHTTP: overHTTP{c}, log: cmp.Or(s.Log, slog.New(slog.DiscardHandler)), isPreview: isPreview,
-		deletes: newDeleteLog(s.StateDir, target), hidden: map[string]string{}, staged: map[string]bool{},
+	s.forward = &forwardOnly{
+		overHTTP: overHTTP{s.Client}, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), isPreview: o.IsPreview,
+		deletes: newDeleteLog(o.StateDir, o.Target), hidden: map[string]string{}, staged: map[string]bool{},
 	}
+	return s
 }
 
 // start reads what earlier runs have seen, and begins with an agent that has the last of it.
@@ -97,7 +110,7 @@ func (t *forwardOnly) noteRollout(path string, decides bool) {
 
 // save only warns if it fails: on a full disk, the removal of files must go on.
 func (t *forwardOnly) save() {
-	if t.isPreview() {
+	if t.isPreview != nil && t.isPreview() {
 		return
 	}
 	t.mu.Lock()

@@ -1,4 +1,4 @@
-package mirrors
+package source
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -38,7 +39,7 @@ func ownStoreIn(t *testing.T, dir, rules string) (Source, *crdtstore.Store) {
 		t.Fatal(err)
 	}
 	network, self := record.NetworkID{1}, record.KeyOf(key)
-	store, err := crdtstore.Open(crdtstore.Options{Dir: dir, Network: network, Key: key, Admins: []record.PublicKey{self}, Log: quiet()})
+	store, err := crdtstore.Open(crdtstore.Options{Dir: dir, Network: network, Key: key, Admins: []record.PublicKey{self}, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

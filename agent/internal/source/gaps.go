@@ -1,4 +1,4 @@
-package mirrors
+package source
 
 import (
 	"context"
@@ -66,9 +66,9 @@ func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
 	return nil
 }
 
-// awaitFirstSync returns when the agent is not new any more. Until then it holds each list open for a moment, and refuses it. Other
+// AwaitFirstSync returns when the agent is not new any more. Until then it holds each list open for a moment, and refuses it. Other
 // errors are left to the calls that follow.
-func (s Source) awaitFirstSync(ctx context.Context, log *slog.Logger) {
+func AwaitFirstSync(ctx context.Context, s Source, log *slog.Logger) {
 	says := log != nil && s.direct == nil // the agent says it for all its mirrors
 	wasNew := false
 	for ctx.Err() == nil {
