@@ -72,7 +72,7 @@ func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
 }
 
 // waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
-const waitsForLock = "it waits for a restart lock"
+var waitsForLock = progress.WaitLock.String()
 
 // lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
 func lockOf(mc *config.MirrorConfig, s Setup) (lock restartlock.User, own *lockUser, err error) {

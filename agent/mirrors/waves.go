@@ -303,7 +303,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	}
 	d = g.current.last
 	if d.Take && len(later) > 0 { // the look at a part has just ended
-		d.Turn, d.until = mirror.Turn{Why: "it has just come"}, now
+		d.Turn, d.until = mirror.Turn{Why: progress.WaitJustCome.String()}, now
 	}
 	d.released = g.parts.releasedOf(pending, whole)
 	return d, g.looks.running
@@ -335,7 +335,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	g.current = currentChange{name: change, queued: versionsOf(awaited), skips: skips}
 	g.current.last = decision{Turn: mirror.Turn{Take: true}, at: now}
 	if change != "" {
-		g.current.last.Turn = mirror.Turn{Why: "it has just come"}
+		g.current.last.Turn = mirror.Turn{Why: progress.WaitJustCome.String()}
 		g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now})
 		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	}

@@ -63,8 +63,9 @@ var idleFaults = []string{": it is paused", ": the mirror is halted", ": the mir
 
 // answerOf returns what an answer to the question of `put --wait` says about exactly the versions that were asked about.
 func answerOf(p progress.Progress, of []progress.PathVersion) wave.Answer {
+	_, heldBack := progress.ParseHeldBack(p.Fault)
 	switch {
-	case strings.Contains(p.Fault, ": held back: "):
+	case heldBack:
 		return wave.Answer{Kind: wave.Waits}
 	case slices.ContainsFunc(idleFaults, func(part string) bool { return strings.Contains(p.Fault, part) }):
 		return wave.Answer{Kind: wave.NotParticipating}

@@ -3,7 +3,6 @@ package mirrors
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -67,7 +66,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		return answers
 	})
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
-		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
+		return decision{Turn: mirror.Turn{Why: progress.WaitInterrupted.String()}, at: now, until: now.Add(time.Second)}
 	}
 	v = g.verdictWithLock(v, lock)
 	g.setNews(change, g.newsOf(v, awaited))
@@ -76,9 +75,9 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		if v.Step > 0 || !g.turn.Follows() { // else the blocker is still that of the change before, and must not be blamed on this one
 			g.memory.waits(g.dir, change, awaited, v.Obstacle)
 		}
-		brief, detail := g.reason(v, hosts, awaited)
-		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
-		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
+		why := g.reason(v, hosts, awaited)
+		d.Turn = mirror.Turn{Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path}
+		d.brief, d.blocker, d.until = why.Brief(), v.Obstacle, time.Now().Add(v.Again)
 		d.passed, d.stoppedBy = passed, v.Obstacle
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
@@ -128,22 +127,16 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	g.asked.passes = passes{}
 }
 
-// reason says why a change waits: for which host, and in the detail in which step and because of which file.
-func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) (why, detail string) {
-	why = v.Why
+// reason adds the name of the host, the step and the file to the words of a verdict. Those stay text, since another host may have sent them.
+func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) progress.Wait {
+	w := progress.Wait{Kind: progress.WaitOther, Cause: v.Why, Step: v.Step, Steps: g.Steps.Len(), Paths: len(awaited)}
+	w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
 	if who, named := hosts[v.Who]; named {
-		why = nameOfHost(who) + " " + why
+		w.Host = nameOfHost(who)
 	} else if v.Who != (wave.ID{}) {
-		why = "a host that is no longer a member " + why
+		w.Host = "a host that is no longer a member"
 	}
-	if v.Step == 0 {
-		return why, ""
-	}
-	files := cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
-	if len(awaited) > 1 {
-		files += fmt.Sprintf(" in a change of %d paths", len(awaited))
-	}
-	return why, fmt.Sprintf(" (step %d of %d, %s)", v.Step, g.Steps.Len(), files)
+	return w
 }
 
 func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }

@@ -12,6 +12,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
 )
@@ -66,10 +67,10 @@ func (n *waveNetwork) cannotAsk() string {
 	select {
 	case <-n.CatchUp.done:
 	default:
-		return "this host has just started, and looks for the others"
+		return progress.WaitStarting.String()
 	}
 	if n.Paused != nil && n.Paused() {
-		return "this host asks nobody until syncagent peers resume"
+		return progress.WaitPaused.String()
 	}
 	return ""
 }

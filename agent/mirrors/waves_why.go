@@ -122,7 +122,7 @@ func pathsBelow(paths []string, prefix string) []string {
 // that may read all of the mirror. It never quotes a command: the one that has stopped a change may belong to a template, or to a wider prefix.
 func (s *state) reason(paths []string, mayRead func(path string) bool) string {
 	if s.expected && s.reads(paths) {
-		return "its service does not run, but may still come: the host or its agent is restarting"
+		return progress.WaitService.String()
 	}
 	if s.gate == nil || !s.runs() {
 		return ""

@@ -215,7 +215,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 		own.brief, own.stoppedBy, own.unused = other.held, other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
 	case v.Take && (v.Step > 1 || other.held != ""):
-		own.brief = "another mirror of this host waits with a part of the write"
+		own.brief = progress.WaitOtherMirror.String()
 		own.Turn = mirror.Turn{Why: own.brief}
 	}
 	return own

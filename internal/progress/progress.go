@@ -1,10 +1,10 @@
-// Package progress describes how far a host is with a version of a path: stored, mirrored, or seen by its triggers. The API, the
-// mirrors and the network share these types. The package does no I/O, and nothing in it blocks.
+// Package progress describes how far a host is with a version of a path: stored, mirrored, or seen by its triggers. It also has the
+// verdict of a mirror on a change (verdict.go), and the reasons why a change waits (wait.go). The API, the mirrors and the network share
+// these types. The package does no I/O, and nothing in it blocks.
 package progress
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -39,26 +39,6 @@ type Progress struct {
 	Of    []Reached // in the order of the list
 	Fault string    // why one of them is stuck, such as a trigger that failed; empty if none is
 }
-
-// HeldBack stands in a Fault before the name of the host that has stopped a change. It is part of the protocol between agents.
-const HeldBack = "held back: "
-
-// CutOutput splits the reason of a host that is held back, "web1 stopped it: CAUSE (step 1 of 3, /web/a): OUTPUT". Only hosts of 0.8.0 and
-// earlier add the output of the command that has failed, which may be secret.
-func CutOutput(text string) (reason, output string) {
-	step := strings.Index(text, " (step ")
-	if step < 0 {
-		return text, ""
-	}
-	detail, output, found := strings.Cut(text[step:], "): ")
-	if !found {
-		return text, ""
-	}
-	return text[:step] + detail + ")", output
-}
-
-// WaitsForTurn begins the reason of a host that waits for its wave. It is part of the protocol between agents.
-const WaitsForTurn = "it waits for its turn"
 
 // ProbeRuns is a note in the status of a mirror. It is part of the reports of services.
 const ProbeRuns = "the probe runs"

@@ -219,7 +219,7 @@ func (s *session) report(void string) {
 		}
 		st.Notes, st.Waits = notes, ""
 		if waiting > 0 && !turn.Held {
-			st.Waits = cmp.Or(turn.Why, "it has just come")
+			st.Waits = cmp.Or(turn.Why, progress.WaitJustCome.String())
 			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
 		}
 		if delay == step.BriefDelay {

@@ -122,7 +122,7 @@ func (m *Mirror) WithAside(path string, p Progress) Progress {
 	p.Aside, p.FaultOf, p.Kind, p.Next = true, a.Planned.Version, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	switch {
 	case a.Held != "": // its text may name other paths
-		p.Fault, p.Kind = HeldBack+"another host has stopped it", progress.FaultHeld
+		p.Fault, p.Kind = HeldBack+progress.WaitStoppedAside.String(), progress.FaultHeld
 	case a.Refusal.Why != "":
 		p.Fault, p.Next = a.Refusal.Why, a.Refusal.Verdict()
 	case m.kind.composer != nil:

@@ -77,7 +77,7 @@ type Verdict struct {
 	Held  bool          // nothing changes by waiting alone
 	Again time.Duration // after which to look again
 	Who   ID            // whom it waits for, or who stopped it; zero: nobody in particular
-	Why   string        // continues the name of that host, if there is one; empty with Take
+	Why   string        // the sentence of a progress.Wait, without the name of that host and the step; empty with Take
 
 	Obstacle Blocker // what others should know of Who
 	Step     int     // that the change is in, from 1; 0: not known yet

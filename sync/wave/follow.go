@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/internal/mesh"
+	"syncagent/internal/progress"
 )
 
 // In a large network most hosts are not connected to the first ones, and would all dial them at the same moment. But while a host that
@@ -231,7 +232,7 @@ func (t *Turn) mayForget(now time.Time, ask func([]ID) map[ID]Answer, own, other
 func (t *Turn) withoutNews(now time.Time, own Blocker, again time.Duration) Verdict {
 	v := t.last
 	if v.Step == 0 {
-		v = Verdict{Why: justCome}
+		v = Verdict{Why: progress.WaitJustCome.String()}
 	}
 	if h := t.hosts[own.Host]; h != nil {
 		own.Silent = min(now.Sub(h.seen), giveUpAfter)

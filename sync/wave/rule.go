@@ -2,8 +2,9 @@ package wave
 
 import (
 	"cmp"
-	"fmt"
 	"time"
+
+	"syncagent/internal/progress"
 )
 
 const (
@@ -121,33 +122,34 @@ func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:
-		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: "stopped it: " + t.refusal.fault}
+		why := progress.Wait{Kind: progress.WaitStopped, Cause: t.refusal.fault}
+		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: why.String()}
 	case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):
 		return t.tooManyLost()
 	case room:
 		return Verdict{Take: true}
 	case t.trying != nil && t.trying.kind == Tries:
-		return Verdict{Again: min(max(t.trying.since/4, time.Second), 5*time.Second), Who: t.trying.id, Why: "is trying it"}
+		return Verdict{Again: min(max(t.trying.since/4, time.Second), 5*time.Second), Who: t.trying.id, Why: progress.WaitTrying.String()}
 	case t.trying != nil:
-		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: "has had it for a moment only"}
+		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: progress.WaitSoaking.String()}
 	case t.absent != nil:
-		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: "may have it, and does not answer; the wait for it ends within five minutes"}
+		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: progress.WaitAbsent.String()}
 	case t.next != nil:
-		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: "is to take it before"}
+		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: progress.WaitNext.String()}
 	}
-	return Verdict{Again: 5 * time.Second, Why: "others are to take it before"}
+	return Verdict{Again: 5 * time.Second, Why: progress.WaitOthers.String()}
 }
 
 // tooManyLost is the verdict if no further host may take the place of a lost one. It names one that has given a reason, if there is any.
 func (t *tally) tooManyLost() Verdict {
-	h, why := t.lost[len(t.lost)-1], "may have it, and does not answer"
+	h, why := t.lost[len(t.lost)-1], progress.Wait{Kind: progress.WaitLost}
 	for _, other := range t.lost {
 		if other.fault != "" {
-			h, why = other, "stopped it: "+other.fault
+			h, why = other, progress.Wait{Kind: progress.WaitStopped, Cause: other.fault}
 		}
 	}
-	why += fmt.Sprintf("; it may have taken %d hosts down, so put a stopped file again to have another host try", len(t.lost))
-	return Verdict{Held: true, Again: AskHeld, Who: h.id, Why: why}
+	why.Lost = len(t.lost)
+	return Verdict{Held: true, Again: AskHeld, Who: h.id, Why: why.String()}
 }
 
 // settles reports whether a verdict stands without the hosts that come after the tallied ones.

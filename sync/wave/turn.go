@@ -18,8 +18,6 @@ const (
 	firstBatch = 4                // hosts that are asked together at first; later batches grow by half
 )
 
-const justCome = "it has just come"
-
 // Turn finds out when one mirror may take what waits there. It remembers what the others said for as long as that waits. One
 // goroutine at a time may use it.
 type Turn struct {
@@ -181,7 +179,7 @@ func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 		v = t.walk(now, ask, true)
 	}
 	if waited := now.Sub(t.since); v.Take && waited < settle {
-		v = Verdict{Again: settle - waited, Why: justCome}
+		v = Verdict{Again: settle - waited, Why: progress.WaitJustCome.String()}
 	}
 	if v.Who != t.last.Who || v.Why != t.last.Why {
 		t.unused = now

@@ -6,6 +6,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 )
 
 // Turn is mirror.Turn.
@@ -217,7 +218,7 @@ func (g *Gate) isLifted(p Planned) bool {
 func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pending) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := Turn{Why: "it has just come"}
+	t := Turn{Why: progress.WaitJustCome.String()}
 	if g.pending.is(files) {
 		t = g.pending.Decision
 	} else if own.Held {

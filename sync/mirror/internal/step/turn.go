@@ -3,6 +3,7 @@ package step
 import (
 	"slices"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -15,7 +16,7 @@ func (s *Stepper) Held() string {
 	case s.now.Unsure:
 		return s.now.FillHeld
 	case s.split:
-		return "a rollout has replaced a part of the change, so the rest waits for its end"
+		return progress.WaitRollout.String()
 	}
 	return ""
 }
