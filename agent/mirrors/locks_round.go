@@ -71,6 +71,9 @@ func (r *lockRounds) publish(change func(*hostLock)) {
 	l := r.l
 	known, denied, held, why := l.known, l.denied, l.held, l.why
 	change(l)
+	if l.why != why {
+		r.all.o.Log.Debug("the reason of a wait for a restart lock has changed", "lock", l.prefix, "reason", l.why)
+	}
 	if l.known != known || l.denied != denied || l.held != held || l.why != why {
 		r.all.notify()
 	}

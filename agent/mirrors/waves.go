@@ -351,6 +351,9 @@ func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if change == g.current.name && ctx.Err() == nil {
+			if d.Why != g.current.last.Why { // it is empty once the change may go live, and never has the output of a command
+				g.Log.Debug("the reason of a wait in the waves has changed", "dir", g.dir, "reason", d.Why)
+			}
 			g.current.last, g.current.queued = d, versionsOf(awaited)
 			if d.Take {
 				g.current.queued = nil
