@@ -111,7 +111,7 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 		plain = source.WithLog(plain, s.Log)
 		if mc.Mode != string(mirror.ModePush) {
 			isPreview := func() bool { return one.Identity() == mirror.Identity{} } // only Run and Once open the journal
-			plain = source.WithFailover(plain, source.Failover{StateDir: s.StateDir, Target: one.target, Log: s.Log, IsPreview: isPreview})
+			plain = source.WithFailover(plain, source.FailoverOptions{StateDir: s.StateDir, Target: one.target, Log: s.Log, IsPreview: isPreview})
 		}
 		src = plain
 		one.source = &plain
@@ -135,7 +135,7 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	if plain, ok := store.(Source); ok {
 		var hasText func() bool
 		if !s.Once {
-			plain = source.WithFailover(plain, source.Failover{StateDir: s.StateDir, Target: tc.Destination, Log: s.Log})
+			plain = source.WithFailover(plain, source.FailoverOptions{StateDir: s.StateDir, Target: tc.Destination, Log: s.Log})
 			hasText = func() bool { return len(one.template.LastValues()) > 0 }
 		}
 		ofAgent = &plain

@@ -19,19 +19,29 @@ import (
 	"syncagent/internal/statename"
 )
 
-// keptDeletes is how many of the newest deletes a mirror remembers at least. It never has more than twice as many.
+// keptDeletes is how many of the newest deletes a deleteLog remembers at least. It never has more than twice as many.
 const keptDeletes = 50_000
 
-// deleteLog has the last delete of each path. Its file has a line "VERSION PATH" for each change, so a delete costs one short append.
-// The zero version takes a path out. It is not safe for concurrent use.
+// deleteLog remembers the version of the last delete of each path, across restarts. A mirror with several agents needs that to recognise
+// a deleted value on an agent that is behind. Call load once, set for each change, and save to make the changes durable.
+//
+// Its file has a line "VERSION PATH" for each change, so a delete costs one short append. A line with the zero version takes the path
+// out. When the appended lines outnumber the others, the file is written again. A deleteLog is not safe for concurrent use.
 type deleteLog struct {
-	file    string
-	keep    int
-	last    map[string]record.Version
+	// file is the path of the log on disk.
+	file string
+	// keep is keptDeletes, except in tests.
+	keep int
+	// last has the version of the last delete, by path.
+	last map[string]record.Version
+	// unsaved has the changes since the last save. The zero version says that the path was taken out.
 	unsaved map[string]record.Version
-	room    int // lines that may be appended; 0 after a start, since a crash may have torn the end
+	// room is how many lines may be appended before the whole file is written again. It is 0 after a start, because a crash may have
+	// left half a line at the end.
+	room int
 }
 
+// newDeleteLog returns an empty log. Its file lies in stateDir, and is named after target, the mirror's directory or file.
 func newDeleteLog(stateDir, target string) deleteLog {
 	return deleteLog{
 		file: statename.Path(stateDir, target, ".deletes"), keep: keptDeletes,
@@ -39,7 +49,7 @@ func newDeleteLog(stateDir, target string) deleteLog {
 	}
 }
 
-// set records the delete of a path, or forgets it for the zero version.
+// set records the delete of a path, or forgets the path for the zero version. It drops the oldest deletes when there are too many.
 func (l *deleteLog) set(path string, v record.Version) {
 	if l.last[path] == v {
 		return
@@ -61,7 +71,7 @@ func (l *deleteLog) set(path string, v record.Version) {
 	l.room = 0
 }
 
-// newest returns the latest delete alone, or nothing.
+// newest returns a map with only the latest delete, or nil if the log is empty.
 func (l *deleteLog) newest() map[string]record.Version {
 	if len(l.last) == 0 {
 		return nil
@@ -70,7 +80,7 @@ func (l *deleteLog) newest() map[string]record.Version {
 	return map[string]record.Version{path: l.last[path]}
 }
 
-// load reads the file up to a torn or overlong line, and skips invalid ones.
+// load reads the file, which may be missing. It skips invalid lines, and stops at a line that is incomplete or too long.
 func (l *deleteLog) load() error {
 	f, err := safepath.Open(l.file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -96,7 +106,7 @@ func (l *deleteLog) load() error {
 	}
 }
 
-// save makes the changes durable.
+// save makes the changes durable. It appends them if there is room, and otherwise replaces the file atomically.
 func (l *deleteLog) save() error {
 	if len(l.unsaved) == 0 {
 		return nil
@@ -122,6 +132,7 @@ func (l *deleteLog) save() error {
 	return nil
 }
 
+// deleteLines returns the lines of the file for some deletes.
 func deleteLines(deletes map[string]record.Version) (text []byte) {
 	for path, v := range deletes {
 		text = fmt.Appendf(text, "%s %s\n", v, path)
@@ -129,6 +140,7 @@ func deleteLines(deletes map[string]record.Version) (text []byte) {
 	return text
 }
 
+// appendTo appends text to an existing file in dir, and syncs it to disk.
 func appendTo(dir *os.Root, name string, text []byte) error {
 	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0) // a pipe must not block
 	if err != nil {

@@ -8,18 +8,24 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// policyDenialError is an error of the API that also is a mirror.ErrDenied.
+// This file tells a read that the policy forbids from other refusals. The policy is the signed list of who may read and write which
+// paths. Mirrors and templates treat its denial as a loss of read permission, and any other refusal as a failure to retry.
+
+// policyDenialError wraps an error of the API, keeps its text, and also matches mirror.ErrDenied.
 type policyDenialError struct{ error }
 
 func (d policyDenialError) Unwrap() []error { return []error{d.error, mirror.ErrDenied} }
 
-// markDenial marks the error of a read if the policy is its cause. The code alone does not tell: local_rules and a refused certificate
-// have the same one. An agent of an earlier release cannot say it, so its denials are plain failures.
+// markDenial returns the error of a read of path, wrapped in policyDenialError if the policy is its cause.
+//
+// It has to ask the agent, because the setting local_rules and a refused certificate give the same error code as the policy. An agent
+// of an earlier release cannot answer that, so its denials stay plain failures. Inside the agent no read is denied: a forbidden path
+// is absent.
 func (s Source) markDenial(ctx context.Context, path string, err error) error {
 	if s.Client == nil || codeOf(err) != api.CodeDenied {
 		return err
 	}
-	answers, _ := s.Client.Known(ctx, knownRequest(map[string]record.Version{path: {}})) // without an answer, the read has just failed
+	answers, _ := s.Client.Known(ctx, knownRequest(map[string]record.Version{path: {}})) // if this fails too, err stays a plain failure
 	if len(answers) == 1 && answers[0].GetDeniedByPolicy() {
 		return policyDenialError{err}
 	}

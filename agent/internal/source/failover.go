@@ -16,29 +16,41 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// forwardOnly is the transport of a mirror or template with several agents. The journal keeps a file from going back to an earlier
-// version, but has nothing of a file that is gone. So this remembers the deletes that pass through it, and hides every value that is
-// older than the delete of its path. failover_review.go decides when a delete stops counting.
-type forwardOnly struct {
+// failover is the transport of a mirror or template whose client has several agents, and moves to another one when the agent in use
+// fails. The next agent may be behind, and still show a value that the mirror has already seen deleted. The mirror's journal keeps a
+// file from going back to an earlier version, but has no record of a file that is gone. So the file would return.
+//
+// To prevent that, failover remembers each delete that passes through it, and hides every value that is older than the delete of its
+// path. This file wraps the calls to the agent. failover_deletes.go remembers the deletes, and failover_review.go decides when a value
+// need not be hidden any more.
+//
+// Several methods return mirror.ErrReset, which makes the mirror list all values again.
+type failover struct {
+	// overHTTP makes the calls, to whichever agent the client is using.
 	overHTTP
-	log       *slog.Logger
-	isPreview func() bool // then nothing is saved
-	started   sync.Once
-	released  atomic.Bool // a hidden value counts again, which no list of changes would say
+	// log gets the warnings. It is never nil.
+	log *slog.Logger
+	// isPreview is FailoverOptions.IsPreview.
+	isPreview func() bool
+	// started lets the first call load the deletes of earlier runs.
+	started sync.Once
+	// mustRelist is set when a hidden value may count again. The agent reports no change for it, so the next list of changes is refused.
+	mustRelist atomic.Bool
 
-	mu      sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// deletes has the last known delete of each path.
 	deletes deleteLog
-	hidden  map[string]string // by path, the version that an agent shows in spite of the delete
-	staged  map[string]bool   // the paths that a rollout decides
-	moved   time.Time         // to another agent
+	// hidden has, by path, the outdated version that an agent shows in spite of the delete.
+	hidden map[string]string
+	// inRollout has the paths whose value comes from a rollout at present. A rollout may end by deleting them.
+	inRollout map[string]bool
+	// lastMove is when failover last moved the client to an agent that has more of the deletes.
+	lastMove time.Time
 }
 
-// byRollout stands in for the delete with which a rollout may end: watches start over then, and never report it. It hides nothing, so
-// the file returns at once if the rollout is taken back.
-var byRollout = record.Version{HLC: 1}
-
-// Failover has the options of WithFailover.
-type Failover struct {
+// FailoverOptions are the options of WithFailover.
+type FailoverOptions struct {
 	// StateDir is the directory for journals. The record of deletes is saved there.
 	StateDir string
 	// Target is the directory of the mirror, or the destination of the template. The record of deletes is named after it.
@@ -51,92 +63,23 @@ type Failover struct {
 
 // WithFailover returns a copy of s that keeps a deleted value away when its client moves to an agent that lacks the delete.
 // It returns s itself unless s has a client with several agents.
-func WithFailover(s Source, o Failover) Source {
+func WithFailover(s Source, o FailoverOptions) Source {
 	if s.Client == nil || s.Client.Agents() < 2 {
 		return s
 	}
-	s.forward = &forwardOnly{
+	s.failover = &failover{
 		overHTTP: overHTTP{s.Client}, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), isPreview: o.IsPreview,
-		deletes: newDeleteLog(o.StateDir, o.Target), hidden: map[string]string{}, staged: map[string]bool{},
+		deletes: newDeleteLog(o.StateDir, o.Target), hidden: map[string]string{}, inRollout: map[string]bool{},
 	}
 	return s
 }
 
-// start reads what earlier runs have seen, and begins with an agent that has the last of it.
-func (t *forwardOnly) start(ctx context.Context) {
-	t.started.Do(func() {
-		t.mu.Lock()
-		if err := t.deletes.load(); err != nil {
-			t.log.Warn("cannot read which values were deleted", "error", err)
-		}
-		for path, v := range t.deletes.last {
-			if v == byRollout {
-				t.staged[path] = true
-			}
-		}
-		newest := t.deletes.newest()
-		t.mu.Unlock()
-		t.move(survey(ctx, t.Client, newest).better)
-	})
-}
-
-// note remembers an entry if it is a delete. A value expires on all agents alike, and one that a policy removes has no version.
-func (t *forwardOnly) note(e *apiv1.Entry) {
-	v, _, err := record.ParseVersion(e.GetVersion())
-	if err != nil || e.GetExpires() != nil || record.Confirms(e.GetPath()) {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if v.Compare(t.deletes.last[e.GetPath()]) > 0 {
-		t.deletes.set(e.GetPath(), v)
-	}
-}
-
-// noteRollout records whether a rollout decides what a path shows.
-func (t *forwardOnly) noteRollout(path string, decides bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if decides {
-		t.staged[path] = true
-		t.deletes.set(path, cmp.Or(t.deletes.last[path], byRollout))
-		return
-	}
-	delete(t.staged, path)
-	if t.deletes.last[path] == byRollout {
-		t.deletes.set(path, record.Version{})
-	}
-}
-
-// save only warns if it fails: on a full disk, the removal of files must go on.
-func (t *forwardOnly) save() {
-	if t.isPreview != nil && t.isPreview() {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.deletes.save(); err != nil {
-		t.log.Warn("cannot record which values were deleted", "error", err)
-	}
-}
-
-// outdated reports whether a value is older than the delete of its path.
-func (t *forwardOnly) outdated(e *apiv1.Entry) bool {
-	t.mu.Lock()
-	deleted, found := t.deletes.last[e.GetPath()]
-	t.mu.Unlock()
-	if !found {
-		return false
-	}
-	v, _, err := record.ParseVersion(e.GetVersion())
-	return err == nil && v.Compare(deleted) < 0
-}
-
-// Entries leaves out hidden values. Those whose delete turns out not to count come last.
-func (t *forwardOnly) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (string, error) {
+// Entries implements transport, and leaves out the hidden values. It first sets aside all values that are older than a delete, then
+// asks the agents about those deletes, and delivers a value last if its delete turns out not to count.
+func (t *failover) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (string, error) {
 	t.start(ctx)
-	changes := r.GetChangedAfter() != ""
-	if changes && t.released.Swap(false) {
+	changes := r.GetChangedAfter() != "" // the caller lists only what has changed since a cursor
+	if changes && t.mustRelist.Swap(false) {
 		return "", mirror.ErrReset
 	}
 	if len(r.GetPaths()) == 0 || changes {
@@ -164,21 +107,8 @@ func (t *forwardOnly) Entries(ctx context.Context, r *apiv1.ListRequest, fn func
 	return cursor, nil
 }
 
-// askAboutRollouts learns the deletes with which rollouts have ended.
-func (t *forwardOnly) askAboutRollouts(ctx context.Context) {
-	asked := map[string]record.Version{}
-	t.mu.Lock()
-	for path := range t.staged {
-		asked[path] = byRollout
-	}
-	t.mu.Unlock()
-	if len(asked) > 0 {
-		_, _ = t.Known(ctx, knownRequest(asked)) // the list meets the error, too
-	}
-}
-
-// Download hides a value unless the caller names its version.
-func (t *forwardOnly) Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error) {
+// Download implements transport. It reports a hidden value as not found, unless the caller names its version.
+func (t *failover) Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error) {
 	t.start(ctx)
 	e, content, err := t.overHTTP.Download(ctx, path, version)
 	if err != nil || version != "" || !t.outdated(e) || len(t.hide(ctx, e)) > 0 {
@@ -188,13 +118,14 @@ func (t *forwardOnly) Download(ctx context.Context, path, version string) (*apiv
 	return nil, nil, api.Errorf(api.CodeNotFound, "%s was deleted on another agent", path)
 }
 
-// Known saves the deletes. Mirrors and templates ask it before they drop a value, so no file is ahead of that record.
-func (t *forwardOnly) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
+// Known implements transport, and saves the deletes in the answers. Mirrors and templates make this call before they drop a value, so
+// a delete is on disk before its file is removed.
+func (t *failover) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
 	t.start(ctx)
 	answers, err := t.overHTTP.Known(ctx, versions)
 	for i, a := range answers[:min(len(answers), len(versions))] {
 		if a.GetDeleted() != nil {
-			t.note(a.GetDeleted())
+			t.noteDelete(a.GetDeleted())
 		}
 		t.noteRollout(versions[i].GetPath(), a.GetRollout() && a.GetDeleted() == nil)
 	}
@@ -202,8 +133,9 @@ func (t *forwardOnly) Known(ctx context.Context, versions []*apiv1.KnownRequest_
 	return answers, err
 }
 
-// Write remembers the mirror's own deletes, and lets a new file replace a hidden value.
-func (t *forwardOnly) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
+// Write implements transport, and remembers the mirror's own deletes. The mirror takes the path of a hidden value for empty, and so
+// requires that a new file replaces nothing. Write changes that condition, so that the file replaces the hidden value.
+func (t *failover) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
 	t.start(ctx)
 	t.mu.Lock()
 	for _, op := range ops {
@@ -224,15 +156,16 @@ func (t *forwardOnly) Write(ctx context.Context, ops []*apiv1.Op, content io.Rea
 	for i, op := range ops {
 		if d := op.GetDelete(); d != nil {
 			v.Index = uint16(i)
-			t.note(&apiv1.Entry{Path: d.GetPath(), Version: v.String()})
+			t.noteDelete(&apiv1.Entry{Path: d.GetPath(), Version: v.String()})
 		}
 	}
 	t.save()
 	return w, nil
 }
 
-// Watch returns mirror.ErrReset when a list would hide other values, or come from a better agent.
-func (t *forwardOnly) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
+// Watch implements transport, and remembers the deletes that it sees. While it runs, it keeps asking the agents about the hidden
+// values. It returns mirror.ErrReset when a new list would hide other values, or would come from an agent that has more deletes.
+func (t *failover) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	t.start(ctx)
 	var reviewing sync.WaitGroup
 	defer reviewing.Wait()
@@ -241,7 +174,7 @@ func (t *forwardOnly) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(
 	reviewing.Go(func() { cancel(t.review(ctx)) })
 	err := t.overHTTP.Watch(ctx, r, func(e *apiv1.Event) error {
 		if e.GetType() == apiv1.EventType_EVENT_TYPE_DELETE {
-			t.note(e.GetEntry())
+			t.noteDelete(e.GetEntry())
 		} else if t.outdated(e.GetEntry()) {
 			return mirror.ErrReset
 		}

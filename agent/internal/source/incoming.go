@@ -4,17 +4,15 @@ import (
 	"context"
 	"fmt"
 
-	"connectrpc.com/connect"
-
-	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
-var _ mirror.Receiver = Source{}
-
-// Incoming implements mirror.Receiver.
+// Incoming implements mirror.Receiver. It returns the large values below a prefix that the agent is still receiving from other hosts,
+// or has just received.
+//
+// A small write can overtake a large one that was made before it. A mirror asks this so that it can wait for the large value, and does
+// not put a file in place before another file that it refers to.
 func (s Source) Incoming(ctx context.Context, prefix string) (values []mirror.Incoming, err error) {
 	list, err := s.agent().Incoming(ctx, prefix)
 	for _, one := range list {
@@ -25,16 +23,4 @@ func (s Source) Incoming(ctx context.Context, prefix string) (values []mirror.In
 		values = append(values, mirror.Incoming{Path: one.GetPath(), Version: v, NoRoom: one.GetNoRoom(), Arrived: one.GetArrived()})
 	}
 	return values, err
-}
-
-// Incoming returns nothing if the agent is of an earlier release, and cannot tell.
-func (c overHTTP) Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error) {
-	r, err := c.KV.Known(ctx, connect.NewRequest(&apiv1.KnownRequest{IncomingBelow: prefix}))
-	switch {
-	case err == nil:
-		return r.Msg.GetIncoming(), nil
-	case api.ErrorOf(err).Message == api.UnknownField, connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, nil
-	}
-	return nil, err
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/agent/internal/kv"
 	"syncagent/agent/internal/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
@@ -14,7 +13,8 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// Otherwise a live backend would leave the files of a new reader during an outage.
+// A value is renewed when it is written again with the same bytes and a later expiry. A list must say so even if no mirror ran at that
+// time. Otherwise a live backend would leave the files of a new reader during an outage.
 func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
 	_, store := ownStore(t, "me / rw")
 	awaitJudged(t, store)
@@ -31,7 +31,7 @@ func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
 	for _, when := range []string{"at first", "after a restart"} {
 		files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(dir, slog.New(slog.DiscardHandler))).Files()
 		renewed := map[string]bool{}
-		_, err := Source{direct: kv.NewDirect(files)}.List(t.Context(), "/p", func(f mirror.File) error {
+		_, err := InAgent(files).List(t.Context(), "/p", func(f mirror.File) error {
 			renewed[f.Path] = f.Renewed
 			return nil
 		})
@@ -42,7 +42,8 @@ func TestRenewalsBeforeTheFirstReaderCount(t *testing.T) {
 	}
 }
 
-// A template that starts between two heartbeats has not seen the earlier one.
+// A heartbeat is a value with a TTL that is written again before it expires, perhaps with other bytes. A template that starts between
+// two heartbeats has not seen the earlier one, so the agent has to tell it.
 func TestLifetimeSaysWhetherAValueExtendsItsPredecessor(t *testing.T) {
 	_, store := ownStore(t, "me / rw")
 	awaitJudged(t, store)
@@ -58,7 +59,7 @@ func TestLifetimeSaysWhetherAValueExtendsItsPredecessor(t *testing.T) {
 		write(t, store, op)
 	}
 	files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).WithRenewals(renewal.Open(t.TempDir(), slog.New(slog.DiscardHandler))).Files()
-	source, versions := Source{direct: kv.NewDirect(files)}, map[string]record.Version{}
+	source, versions := InAgent(files), map[string]record.Version{}
 	_, err := source.List(t.Context(), "/p", func(f mirror.File) error {
 		versions[f.Path] = f.Version
 		return nil

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/internal/kv"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -25,13 +24,14 @@ import (
 	"syncagent/sync/template"
 )
 
-// ownStore returns the store of an agent that is alone in its network, for the agent's own mirrors and as it is. Without rules it has
-// no policy.
+// ownStore starts the store of an agent that is alone in its network. It returns the Source of the agent's own mirrors, and the store
+// itself. Rules are lines of the policy, in which the agent is called "me". Without rules there is no policy.
 func ownStore(t *testing.T, rules string) (Source, *crdtstore.Store) {
 	t.Helper()
 	return ownStoreIn(t, t.TempDir(), rules)
 }
 
+// ownStoreIn is ownStore with the store's files in dir.
 func ownStoreIn(t *testing.T, dir, rules string) (Source, *crdtstore.Store) {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -53,9 +53,10 @@ func ownStoreIn(t *testing.T, dir, rules string) (Source, *crdtstore.Store) {
 			t.Fatal(err)
 		}
 	}
-	return Source{direct: kv.NewDirect(staging.New(store, self, func() bool { return true }, nil).Files())}, store
+	return InAgent(staging.New(store, self, func() bool { return true }, nil).Files()), store
 }
 
+// write makes one write to the store, which must succeed.
 func write(t *testing.T, store *crdtstore.Store, ops ...crdtstore.Op) record.Version {
 	t.Helper()
 	v, err := store.Write(t.Context(), ops)
@@ -88,7 +89,7 @@ func TestFetchOfWhatIsNotShownAnyMore(t *testing.T) {
 	}
 }
 
-// The API refuses such calls. The agent's own mirrors get an empty list, and then ask why their files are missing.
+// The API denies a read of a forbidden path. The agent's own mirrors get an empty list instead, and then ask why their files are missing.
 func TestAgentIsNotDeniedWhatItMayNotRead(t *testing.T) {
 	for rules, want := range map[string]mirror.Absence{"": mirror.Late, "me /other rw": mirror.Withdrawn} {
 		s, _ := ownStore(t, rules)
@@ -126,7 +127,7 @@ func TestAbsencesSayWhyFilesAreGone(t *testing.T) {
 		by := write(t, store, crdtstore.Op{Path: path, Delete: path == "/p/delete"})
 		write(t, store, crdtstore.Op{Path: marker(path, by), Delete: true})
 	}
-	time.Sleep(time.Until(expired.HLC.Time().Add(600 * time.Millisecond))) // the value's own time
+	time.Sleep(time.Until(expired.HLC.Time().Add(600 * time.Millisecond))) // until /p/expired has expired
 	got, err := s.Absences(t.Context(), map[string]record.Version{"/p/expired": expired, "/p/put": {}, "/p/delete": deleted, "/p/deleted": deleted, "/p/confirmed": confirmed, "/p/late": by, "/p/never": {}})
 	want := map[string]mirror.Absence{"/p/confirmed": mirror.Confirmed, "/p/late": mirror.Late, "/p/never": mirror.Never,
 		"/p/expired": mirror.Expired, "/p/put": mirror.Accepted, "/p/delete": mirror.Accepted}
@@ -157,7 +158,7 @@ func TestG5_TemplateOfTheAgentReadsOneState(t *testing.T) {
 	}
 }
 
-// By these numbers the mirrors of an agent know that all of them have the files of a write.
+// A watch numbers the states of the store. By these numbers the mirrors of an agent know that all of them have the files of a write.
 func TestG9_WatchOfTheAgentNumbersItsStates(t *testing.T) {
 	s, store := ownStore(t, "me / rw")
 	cursor, err := s.List(t.Context(), "/p", func(mirror.File) error { return nil })
@@ -211,7 +212,7 @@ func TestDeleteOfNothingLeavesANewValue(t *testing.T) {
 	}
 }
 
-func TestUnreadableValueHoldsUpNoOther(t *testing.T) {
+func TestUnreadableValueBlocksNoOther(t *testing.T) {
 	dir := t.TempDir()
 	s, store := ownStoreIn(t, dir, "me / rw")
 	write(t, store, crdtstore.Op{Path: "/p/in-a-file", Value: make([]byte, 100<<10)})

@@ -6,75 +6,53 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )
 
-// cachingSource is the Source of one template. It keeps the values of the last rendering, so that the next one asks the agent only for
-// those that have changed.
-type cachingSource struct {
-	Source
-	kept atomic.Pointer[valueCache] // nil while a View has it: another one must not wait for a template that hangs
-}
-
-// Callers find these methods by type assertions, which would fail silently.
-var (
-	_ mirror.Source    = (*cachingSource)(nil) // templates fetch earlier versions through it
-	_ mirror.Renewer   = (*cachingSource)(nil)
-	_ template.Awaiter = (*cachingSource)(nil)
-)
-
-// WithCache returns the store for one template. HasText reports whether that template has read values before; it may be nil.
-func WithCache(s Source, hasText func() bool) template.Store {
-	s.hasText = hasText
-	return &cachingSource{Source: s}
-}
-
-// View implements template.Store.
-func (s *cachingSource) View(ctx context.Context, fn func(template.Reader) error) (cursor string, err error) {
-	cache := s.kept.Swap(nil)
-	if cache == nil {
-		cache = &valueCache{}
-	}
-	if err := s.view(ctx, cache, fn); err != nil {
-		return "", err
-	}
-	cursor, cache.denied = cache.cursor, nil
-	s.kept.Store(cache)
-	return cursor, nil
-}
-
-// valueCache is what a rendering has read. Each value was read at the cursor or later, so after update all are of one state.
+// valueCache has the values that the last rendering of a template has read, so that the next one need not ask the agent for them.
+// Call update to bring it to the present state of the store, and then render. The zero value is an empty cache. It is not safe for
+// concurrent use.
 type valueCache struct {
+	// cursor is the agent's name for a state of the store. Each value was read in that state or later, so the changes since the cursor
+	// bring all of them to one state. It is empty if the cache has no such state.
 	cursor string
-	values map[string]template.Value // by path; a zero version says that there is no value
-	lists  map[listing][]template.Value
-	denied map[read]error // in this View: a right may come back without a change of any value
+	// values has the results of Get, by path. A zero version says that the path has no value.
+	values map[string]template.Value
+	// lists has the results of List, each sorted by path.
+	lists map[listing][]template.Value
+	// denied has the errors of the reads that the agent has denied. It lasts only for one View of the store, because a permission
+	// can come back without a change of any value.
+	denied map[read]error
 }
 
-// read is a call of template.Reader: List if list is set, else Get.
+// listing identifies a call of template.Reader.List.
+type listing struct {
+	// prefix is the part of the store that was listed.
+	prefix string
+	// texts says that the list has the contents of the values, and not only their names.
+	texts bool
+}
+
+// read identifies a call of template.Reader.
 type read struct {
+	// path is the path of a Get, or the prefix of a List.
 	path string
+	// list says that the call is List.
 	list bool
 }
 
-// listing is a call of template.Reader.List. Its values are kept in ascending order of their paths.
-type listing struct {
-	prefix string
-	texts  bool
-}
-
+// byPath compares a value with a path, to sort and search the lists.
 func byPath(v template.Value, path string) int { return strings.Compare(v.Path, path) }
 
+// errLarge ends an update that meets a large value, whose content does not come with a list.
 var errLarge = errors.New("a list does not include large values")
 
-// update brings the cache to the present state, and reports whether that has changed any value. If the agent cannot name the changes,
-// as those of earlier releases never can, it empties the cache, cursor and all.
+// update brings the cache to the present state by asking the agent for the changes since the cursor. It reports whether any cached value
+// has changed. If the agent cannot name the changes, as those of earlier releases never can, it empties the cache and reports true.
 func (c *valueCache) update(ctx context.Context, agent transport) (changed bool) {
 	prefixes := slices.Collect(maps.Keys(c.values))
 	for l := range c.lists {
@@ -85,7 +63,7 @@ func (c *valueCache) update(ctx context.Context, agent transport) (changed bool)
 		return true
 	}
 	r := &apiv1.ListRequest{ChangedAfter: c.cursor, Values: true}
-	if len(prefixes) <= api.MaxListed { // else all changes come, and set picks from them
+	if len(prefixes) <= api.MaxListed { // otherwise the agent lists all changes, and set ignores the others
 		r.Paths = prefixes
 	}
 	cursor, err := agent.Entries(ctx, r, func(e *apiv1.Entry) error {
@@ -99,7 +77,7 @@ func (c *valueCache) update(ctx context.Context, agent transport) (changed bool)
 		changed = c.set(valueOf(f, e.GetValue())) || changed
 		return nil
 	})
-	if err != nil { // if it lasts, the rendering meets it again and reports it
+	if err != nil { // a lasting error comes again in the rendering, which reports it
 		*c = valueCache{}
 		return true
 	}
@@ -107,7 +85,8 @@ func (c *valueCache) update(ctx context.Context, agent transport) (changed bool)
 	return changed
 }
 
-// set puts a value wherever the cache has its path, and reports whether it differs from what was there.
+// set applies one change to all results that cover its path, and reports whether any of them has changed. A value with a zero version
+// is a delete.
 func (c *valueCache) set(v template.Value) (changed bool) {
 	if old, ok := c.values[v.Path]; ok {
 		c.values[v.Path], changed = v, old != v
@@ -121,11 +100,12 @@ func (c *valueCache) set(v template.Value) (changed bool) {
 	return changed
 }
 
+// setIn applies one change to one list, if the cache has that list. It reports whether the list has changed.
 func (c *valueCache) setIn(l listing, v template.Value) (changed bool) {
-	list, kept := c.lists[l]
+	list, cached := c.lists[l]
 	i, there := slices.BinarySearchFunc(list, v.Path, byPath)
 	switch gone := v.Version.IsZero(); {
-	case !kept, gone && !there, there && list[i] == v:
+	case !cached, gone && !there, there && list[i] == v:
 		return false
 	case gone:
 		c.lists[l] = slices.Delete(list, i, i+1)
@@ -137,9 +117,12 @@ func (c *valueCache) setIn(l listing, v template.Value) (changed bool) {
 	return true
 }
 
-// render calls fn with a reader of the cache, which asks the agent for what the cache lacks. Afterwards the cache has exactly what fn
-// has read. Complete is false if a read failed, because it may succeed in a later state. A denial counts as an answer.
-func (c *valueCache) render(agent *reader, fn func(template.Reader) error) (asked, complete bool, err error) {
+// render calls fn with a reader that answers from the cache, and asks the agent for what the cache lacks. Afterwards the cache has
+// exactly what fn has read.
+//
+// Asked reports whether the agent was asked at all. Complete is false if a read has failed: the cache lacks that value, so update would
+// not notice a change of it. A denied read does not count as failed.
+func (c *valueCache) render(agent *agentReader, fn func(template.Reader) error) (asked, complete bool, err error) {
 	r := &cacheReader{agent: agent, old: *c, cache: c}
 	c.values, c.lists = map[string]template.Value{}, map[listing][]template.Value{}
 	if c.denied == nil {
@@ -149,13 +132,19 @@ func (c *valueCache) render(agent *reader, fn func(template.Reader) error) (aske
 	return r.asked, !r.failed, err
 }
 
-// cacheReader moves what a rendering reads from the old content of a cache to the new one.
+// cacheReader is the template.Reader of one rendering. It copies each result that the rendering uses from the old content of the cache
+// to the new one, so that values which the template no longer reads drop out.
 type cacheReader struct {
-	agent  *reader
-	old    valueCache
-	cache  *valueCache
-	asked  bool // the agent
-	failed bool // what the agent was asked is not in the cache
+	// agent reads what the cache lacks.
+	agent *agentReader
+	// old is the content of the cache before this rendering.
+	old valueCache
+	// cache is being filled with what this rendering reads.
+	cache *valueCache
+	// asked is set once a read has gone to the agent.
+	asked bool
+	// failed is set once such a read has failed for another reason than a denial.
+	failed bool
 }
 
 // Get implements template.Reader.
@@ -186,7 +175,7 @@ func (r *cacheReader) List(prefix string, texts bool, fn func(template.Value) er
 		list, ok = r.old.lists[l]
 	}
 	if !ok {
-		return r.ask(read{path: prefix, list: true}, func() error { return r.listAnew(l, fn) })
+		return r.ask(read{path: prefix, list: true}, func() error { return r.listFromAgent(l, fn) })
 	}
 	r.cache.lists[l] = list
 	for _, v := range list {
@@ -197,8 +186,8 @@ func (r *cacheReader) List(prefix string, texts bool, fn func(template.Value) er
 	return nil
 }
 
-// ask makes a call to the agent, unless that has denied it already. A denial is an answer like a value: otherwise one backend that names
-// a forbidden path would keep a template from ever seeing one state of values that change.
+// ask makes a call to the agent, unless the agent has already denied the same read. A denial is cached like a value. Otherwise a
+// template that names one forbidden path would ask the agent in every rendering, and might never be known to have read one state.
 func (r *cacheReader) ask(what read, call func() error) error {
 	if err := r.cache.denied[what]; err != nil {
 		return err
@@ -213,8 +202,9 @@ func (r *cacheReader) ask(what read, call func() error) error {
 	return err
 }
 
-// listAnew lists what the cache lacks. Fn sees each value before it is kept, so the limits of a template bound the cache, too.
-func (r *cacheReader) listAnew(l listing, fn func(template.Value) error) error {
+// listFromAgent reads a list that the cache lacks, and adds it. Fn sees each value as it arrives and can end the list, so the
+// template's limits on what it reads also bound the cache.
+func (r *cacheReader) listFromAgent(l listing, fn func(template.Value) error) error {
 	var list []template.Value
 	err := r.agent.List(l.prefix, l.texts, func(v template.Value) error {
 		list = append(list, v)

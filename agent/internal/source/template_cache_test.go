@@ -28,6 +28,7 @@ func (s listCounter) Snapshot() (kv.Snapshot, error) {
 	return countedView{n.(*staging.View), s.lists}, nil
 }
 
+// countedView is a snapshot of a listCounter.
 type countedView struct {
 	*staging.View
 	lists *int
@@ -38,13 +39,16 @@ func (n countedView) List(prefix string, values bool, fn func(crdtstore.Item) er
 	return n.View.List(prefix, values, fn)
 }
 
-// views are the two ways to read one state. Outside of its View, a kv.Direct keeps no state between calls, like the API.
+// views are the two ways to read one state: that of the agent, and that of a service, which is a template in a process of its own.
+// Both are tested without HTTP. Outside of its View, a kv.Direct keeps no snapshot between calls, like the API.
 var views = map[string]func(Source, context.Context, *valueCache, func(template.Reader) error) error{
 	"in the agent": Source.view, "as a service": Source.viewOverHTTP,
 }
 
+// listAndKeys is a template that lists a prefix, reads a value, and tests for another one.
 const listAndKeys = `{{ range tree "p" }}{{ .Key }}={{ .Value }} {{ end }}{{ keyOrDefault "q" "none" }} {{ keyExists "p/1" }}`
 
+// renderTo returns a function for View that renders listAndKeys into text, and counts its calls in times.
 func renderTo(t *testing.T, text *string, times *int) func(template.Reader) error {
 	return func(r template.Reader) error {
 		result, err := template.Render(t.Context(), template.Template{Text: listAndKeys}, r)
@@ -159,6 +163,7 @@ func (s denyingStore) Snapshot() (kv.Snapshot, error) {
 	return denyingView{n.(*staging.View)}, nil
 }
 
+// denyingView is a snapshot of a denyingStore.
 type denyingView struct{ *staging.View }
 
 func (n denyingView) Get(path string, value bool) (crdtstore.Item, error) {

@@ -1,108 +1,32 @@
 package source
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"io"
-	"maps"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )
 
-// maxReadings is how often View reads until nothing changes meanwhile.
-const maxReadings = 20
-
-// View implements template.Store.
-func (s Source) View(ctx context.Context, fn func(template.Reader) error) (cursor string, err error) {
-	var cache valueCache
-	err = s.view(ctx, &cache, fn)
-	return cache.cursor, err
-}
-
-// view calls fn with one state of the store, and leaves its cursor and the values that fn has read in the cache. The agent reads one
-// snapshot, however fast values change.
-func (s Source) view(ctx context.Context, cache *valueCache, fn func(template.Reader) error) error {
-	if s.direct == nil {
-		return s.viewOverHTTP(ctx, cache, fn)
-	}
-	cursor, err := s.direct.View(func(state *kv.Direct) error {
-		cache.update(ctx, state)
-		_, _, err := cache.render(newReader(ctx, Source{direct: state}), fn)
-		return err
-	})
-	cache.cursor = cursor
-	return err
-}
-
-// viewOverHTTP is view for a transport on which no state outlives a call. A rendering is of one state in three cases:
-//   - It has read only from the cache.
-//   - An update after it changes nothing that it has read.
-//   - It has read the same versions from the agent as the rendering before it, and neither has used the cache. Then each path had its
-//     version from the first reading to the second. This is the only way with agents of earlier releases.
-func (s Source) viewOverHTTP(ctx context.Context, cache *valueCache, fn func(template.Reader) error) error {
-	var before map[string]record.Version
-	verifiable := false // the cache has all that the last rendering has read
-	for range maxReadings {
-		changed := cache.update(ctx, s.agent())
-		if verifiable && !changed {
-			return nil
-		}
-		empty := cache.cursor == ""
-		if empty {
-			cursor, err := s.cursor(ctx)
-			if err != nil {
-				return err
-			}
-			cache.cursor = cursor
-		}
-		r := newReader(ctx, s)
-		asked, complete, err := cache.render(r, fn)
-		if err != nil || !asked || empty && before != nil && maps.Equal(before, r.seen) {
-			return err
-		}
-		before, verifiable = nil, complete
-		if empty {
-			before = r.seen
-		}
-		if !complete {
-			cache.values, cache.lists = nil, nil
-		}
-	}
-	return errors.New("the values change all the time")
-}
-
-// cursor returns the cursor of the present state.
-func (s Source) cursor(ctx context.Context) (string, error) {
-	cursor, err := s.agent().Entries(ctx, &apiv1.ListRequest{Prefix: cmp.Or(s.Prefix, "/")}, func(*apiv1.Entry) error { return errFirst })
-	if errors.Is(err, errFirst) {
-		err = nil
-	}
-	if codeOf(err) == api.CodeDenied && s.Prefix != "" && s.hasText != nil && s.hasText() { // its reads find out what it has lost
-		s.Prefix = ""
-		return s.cursor(ctx)
-	}
-	return cursor, err
-}
-
-var errFirst = errors.New("the cursor comes with the first entry")
-
-// reader reads values for a template, and notes what it saw.
-type reader struct {
-	ctx   context.Context
+// agentReader is a template.Reader that asks the agent for every value, without a cache. It serves one rendering of a template, and
+// records the versions that it has read. If two renderings in a row have read the same versions, nothing has changed between them.
+type agentReader struct {
+	// ctx limits all reads. The methods of template.Reader take no context.
+	ctx context.Context
+	// store makes the calls to the agent.
 	store Source
-	seen  map[string]record.Version // zero: there was nothing
+	// seen has the version that was read, by path. The zero version says that the path had no value.
+	seen map[string]record.Version
 }
 
-func newReader(ctx context.Context, s Source) *reader {
-	return &reader{ctx: ctx, store: s, seen: map[string]record.Version{}}
+// newAgentReader returns the reader for one rendering.
+func newAgentReader(ctx context.Context, s Source) *agentReader {
+	return &agentReader{ctx: ctx, store: s, seen: map[string]record.Version{}}
 }
 
+// valueOf converts a value and its content to the type that templates use.
 func valueOf(f mirror.File, text []byte) template.Value {
 	return template.Value{
 		Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text),
@@ -110,8 +34,9 @@ func valueOf(f mirror.File, text []byte) template.Value {
 	}
 }
 
-// Get implements template.Reader.
-func (r *reader) Get(path string) (v template.Value, there bool, err error) {
+// Get implements template.Reader. It reads the current value of a path. It stops one byte beyond template.MaxText, which is enough for
+// the template to see that the value is too large.
+func (r *agentReader) Get(path string) (v template.Value, there bool, err error) {
 	r.seen[path] = record.Version{}
 	err = r.store.Fetch(r.ctx, map[string]record.Version{path: {}}, func(f mirror.File, content io.Reader) error {
 		r.seen[path] = f.Version
@@ -122,9 +47,10 @@ func (r *reader) Get(path string) (v template.Value, there bool, err error) {
 	return v, there, r.store.markDenial(r.ctx, path, err)
 }
 
-// List implements template.Reader.
-func (r *reader) List(prefix string, texts bool, fn func(template.Value) error) error {
-	var large []string // their texts are not in the list
+// List implements template.Reader. It calls fn for each value below a prefix, with its content if texts is set. Large values then come
+// last, because each needs a download of its own.
+func (r *agentReader) List(prefix string, texts bool, fn func(template.Value) error) error {
+	var large []string // the paths whose contents are not in the list
 	_, err := r.store.agent().Entries(r.ctx, &apiv1.ListRequest{Prefix: prefix, Values: texts}, func(e *apiv1.Entry) error {
 		if texts && e.GetLarge() {
 			large = append(large, e.GetPath())

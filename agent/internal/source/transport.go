@@ -4,35 +4,58 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/agent/internal/kv"
 )
 
-// transport carries the calls of a Source to the agent: a kv.Direct, which says what they do, or overHTTP.
+// transport carries the calls of a Source to the agent. There are three: kv.Direct inside the agent, overHTTP in other processes, and
+// failover, which wraps overHTTP for a client with several agents.
 type transport interface {
+	// Entries calls fn for each value that r selects. The cursor names the state of the store that was listed, so that a watch or a
+	// later list can continue from there.
 	Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error)
+	// CheckedEntries is Entries, but first calls judge with the gaps: counts of the values that exist and cannot be listed.
 	CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error)
+	// Download opens one value of any size. An empty version means the current one.
 	Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error)
+	// Known returns what has become of each version, in the order of the request: whether it has arrived, was deleted, has expired.
 	Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error)
+	// Incoming returns the large values below a prefix that are on their way to the agent.
 	Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error)
+	// Write applies all ops atomically. Content is nil, or the large value of the only op.
 	Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error)
+	// Watch calls fn for each change, until ctx ends or fn fails. It calls reached at the start and after each batch of changes, with
+	// the number of the store's state that the caller has now seen in full.
 	Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error
 }
 
-// overHTTP is the transport of other processes.
+// errStopList is what a callback returns to end a list early, because the start of the answer has all that it needs.
+var errStopList = errors.New("the rest of the list is not needed")
+
+// codeOf returns the API's code for an error of any transport. It is empty for nil.
+func codeOf(err error) api.Code {
+	if err == nil {
+		return ""
+	}
+	return kv.ErrorOf(err).Code
+}
+
+// overHTTP is the transport of a mirror or template that runs outside the agent. The client has the methods that are missing here.
 type overHTTP struct{ *client.Client }
 
-// Write makes a write that is not complete, as in the agent: a mirror cannot know whether more files will be edited.
+// Write implements transport. It does not mark the write as complete, which would let commands run without their debounce: a mirror
+// cannot know whether more files will be edited. The same is true inside the agent.
 func (c overHTTP) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
 	return c.WritePart(ctx, ops, content, false)
 }
 
-// Watch follows one stream: a mirror lists again after a lost connection. States have no numbers here, see mirror.Change.
+// Watch implements transport. It follows one stream and does not reconnect, because a mirror lists again after a lost connection.
+// The API does not number the states of the store, so reached always gets 0.
 func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	reached(0) // the call below returns with the first event, which may never come
 	request := connect.NewRequest(r)
@@ -58,24 +81,14 @@ func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 	return stream.Err()
 }
 
-// ForFiles has the agent answer a client from now on with what files of its host show: see package staging.
-func ForFiles(c *client.Client) { addHeader(c, api.FilesHeader) }
-
-// ForPublishing is ForFiles for a mirror that publishes, and so takes no rollouts.
-func ForPublishing(c *client.Client) { addHeader(c, api.RenewalsHeader) }
-
-func addHeader(c *client.Client, name string) {
-	h := c.HTTP()
-	h.Transport = withHeader{h.Transport, name}
-}
-
-type withHeader struct {
-	http.RoundTripper
-	name string
-}
-
-func (t withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.Header.Set(t.name, "1")
-	return t.RoundTripper.RoundTrip(r)
+// Incoming implements transport. It returns nothing if the agent is of an earlier release, and cannot tell.
+func (c overHTTP) Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error) {
+	r, err := c.KV.Known(ctx, connect.NewRequest(&apiv1.KnownRequest{IncomingBelow: prefix}))
+	switch {
+	case err == nil:
+		return r.Msg.GetIncoming(), nil
+	case api.ErrorOf(err).Message == api.UnknownField, connect.CodeOf(err) == connect.CodeUnimplemented:
+		return nil, nil
+	}
+	return nil, err
 }

@@ -23,7 +23,7 @@ func (fullStore) Write(context.Context, []crdtstore.Op) (record.Version, error) 
 func TestFullDiskRefusesARemovalWithoutStoppingTheMirror(t *testing.T) {
 	_, store := ownStore(t, "me / rw")
 	files := staging.New(store, record.PublicKey{}, func() bool { return true }, nil).Files()
-	s := Source{direct: kv.NewDirect(fullStore{files})}
+	s := InAgent(fullStore{files})
 	removal := mirror.Edit{Path: "/p/old", Delete: true}
 	if _, err := s.Write(t.Context(), []mirror.Edit{removal}); !errors.Is(err, mirror.ErrRefused) {
 		t.Errorf("a removal: %v", err)
