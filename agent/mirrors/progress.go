@@ -126,7 +126,8 @@ func notFollowing(why string) fileState {
 func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, mirrored bool) {
 	used, text, mirrored := one.template.Uses(path)
 	s, _ = one.Progress(one.template.Path())
-	s.Unmanaged = false // its file is not that of the value
+	// Unmanaged would say that a deleted value has left its file behind. The rendered file belongs to the template, not to one value.
+	s.Unmanaged = false
 	switch {
 	case s.MadeOf == nil: // the journal has no values unless the mirror can hold changes back
 		s.SameText = !one.template.Altered(path)

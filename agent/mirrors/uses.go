@@ -93,8 +93,11 @@ func (s *services) users(of []progress.PathVersion) (all []state) {
 	return all
 }
 
-// usesOf returns the uses of a mirror whose files are those of some paths. It has several if its commands cover only some of them,
-// or if only some have altered its text. Rolled has the paths at which this host shows a rollout.
+// usesOf tells a rollout how one mirror tests the paths that the rollout has asked about. Paths that it tests in the same way share one
+// FileUse. So a mirror has several if its commands run for only some of the paths, or if only some have changed the text of its template.
+//
+// The lists of, places and s.files have one element for each path: its version, its index in the question, and the state of its file.
+// rolled has the paths at which the rollout has already reached this host.
 func (s *state) usesOf(of []progress.PathVersion, places []uint32, rolled map[string]storedState) (uses []*apiv1.FileUse) {
 	mode := s.status.GetMode()
 	if mode == string(mirror.ModePush) { // its files do not follow the store

@@ -51,7 +51,8 @@ func awaitedOf(store staging.Store, change []mirror.Planned, stepped bool) (of [
 	return of, nil
 }
 
-// versionInFiles returns the version that the files of this host are to have at a path, which may be that of a rollout; zero: none.
+// versionInFiles returns the version of a value that the mirrors of this host should write to their files. If a rollout has reached
+// this host, that is the rollout's version, and otherwise the stored one. It is zero if there should be no file.
 func versionInFiles(view *staging.View, path string) record.Version {
 	item, _ := view.Get(path, false) // a value that cannot be read makes no file
 	return item.Version

@@ -100,9 +100,14 @@ const (
 	StateSyncing    State = "syncing"    // changes are being written
 	StateOK         State = "ok"         // the directory equals the prefix
 	StateIncomplete State = "incomplete" // some paths cannot be mirrored
-	StateHeld       State = "held"       // removals wait for somebody to agree
-	StateFailing    State = "failing"    // repeated until it works: disk full, source not there
-	StateHalted     State = "halted"     // the root is not what it was
+	// StateHeld says that the mirror leaves files as they are on purpose. It has four causes:
+	//   - too many files would be removed, or the host may no longer read them;
+	//   - another host has stopped the change;
+	//   - the check blocks a repair, such as the undo of a local edit;
+	//   - a large file of the change has not arrived for a long time, or does not fit on the disk.
+	StateHeld    State = "held"
+	StateFailing State = "failing" // repeated until it works: disk full, source not there
+	StateHalted  State = "halted"  // the root is not what it was
 )
 
 // Status is the condition of a mirror.

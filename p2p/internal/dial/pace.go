@@ -59,7 +59,8 @@ func (p *plan) limit(t turn, connected int) limit {
 	return l
 }
 
-// pace says in the log what has decided when an attempt of a turn begins, besides the pause after the last one.
+// pace returns the word by which the log names the rate limit of a connection attempt, see plan.limit. The limit depends on the
+// attempt's turn and on the number of connected hosts. It applies in addition to the pause between two attempts at the same host.
 func (p *plan) pace(t turn, connected int) string {
 	switch {
 	case t == atOnce:

@@ -211,6 +211,7 @@ func confirmRevoked(ctx context.Context, env *cli.Env, who string) error {
 		return waited < revokeWait && slices.ContainsFunc(open, func(m member) bool { return m.reached() || m.dialling() })
 	}
 	const hint = "keep this agent running, and repeat the command until it succeeds; then replace the secrets. `syncagent hosts` shows which hosts are reached"
+	// An interrupt ends only this wait. The agent has stored the new policy, and keeps sending it to the other members.
 	env.IfInterrupted(who+" is revoked on this host, and the policy goes on to the others", hint)
 	open, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, again)
 	switch {

@@ -17,7 +17,7 @@ import (
 	"syncagent/internal/shell"
 )
 
-// Text is what a command offers for editing.
+// Text describes the content that a command such as `syncagent edit` opens in the user's editor, and the hints to print if that fails.
 type Text struct {
 	Title    string                // names it in messages
 	FileName string                // lets the editor recognise the syntax

@@ -30,8 +30,8 @@ type gate struct {
 	wish     wish
 	wished   time.Time  // when the mirror last had that wish
 	asking   bool       // a question to the agent is under way
-	answered time.Time  // when the last one about the wish ended
-	waits    *waitError // its answer; nil: granted
+	answered time.Time  // when the agent last answered a request for the locks of wish; zero: not yet
+	waits    *waitError // why that answer did not grant the locks; nil: it did, or there is no answer yet
 }
 
 // wish is a file with the locks that its trial needs.
