@@ -10,20 +10,30 @@
 //
 // # Words
 //
-//	service  a mirror or template in a process of its own
-//	group    the mirrors and templates of one configuration; a reload makes the next group
-//	state    the record that describes a mirror, wherever it runs. Alarms, --wait and waves read states
-//	change   all that separates a directory's last good files from the store
-//	verdict  the journal's record of how the check, commands and probe of a change have ended
-//	gate     holds the changes of one mirror until the waves let them through
-//	look     one round in which a gate asks other hosts about its change
-//	stopped  said of a change that this host or another one has refused
-//	aside    said of values with a TTL behind a stopped change. They are tried on top of the last good files, through a second gate
-//	held     said of a value that is aside, and that another host has refused. For a mirror that is held, see package mirror
-//	lifted   said of such a hold once the value has passed on that host. The value then waits for a turn like a new one
-//	fill     the first files of a directory. With waves they are what other hosts run, which may differ from the store
-//	steady   the view of the store in which a renewed value keeps its first version, see package staging
-//	earlier  in a file's name: code for the agents and services of earlier releases
+//	service    a mirror or template in a process of its own
+//	group      the mirrors and templates of one configuration; a reload makes the next group
+//	state      the record that describes a mirror, wherever it runs. Alarms, --wait and waves read states
+//	change     all that separates a directory's last good files from the store
+//	verdict    the journal's record of how the check, commands and probe of a change have ended
+//	gate       keeps the changes of one mirror waiting until the waves let them through. waves.go has its states and further terms
+//	look       one round in which a gate asks other hosts about its change
+//	stopped    said of a change that this host or another one has refused
+//	aside      said of values with a TTL behind a stopped change. They are tried on top of the last good files, through a second gate
+//	suspended  said of a value that is aside, and that another host has refused
+//	lifted     said of a suspension once the value has passed on that host. The value then waits for a turn like a new one
+//	fill       the first files of a directory. With waves they are what other hosts run, which may differ from the store
+//	steady     the view of the store in which a renewed value keeps its first version, see package staging
+//	earlier    in a file's name: code for the agents and services of earlier releases
+//
+// "Hold" and "held" have several meanings, of which most are in released names:
+//
+//   - The setting hold is how long a host must run a change without an error before other hosts follow.
+//   - The state held says that a mirror leaves files as they are on purpose, see mirror.StateHeld. control_holds.go lists what it keeps
+//     back. In the waves, Held marks a stopped change or claim, which leads to that state.
+//   - Package mirror and the file waves.json say "hold" for the suspension of a value.
+//   - held.go is about the files that a host keeps of a group that it has left.
+//   - A host holds a restart lock.
+//   - reportHeld is how long the agent delays its answer to the report of a service, as a long poll.
 //
 // # One mirror
 //
@@ -62,11 +72,12 @@
 //
 // # Waves
 //
-// The files are named waves_*.go, and the gate is in waves.go.
-// waves_change.go lists the values of a change, and waves_look.go decides about it.
+// The files are named waves_*.go. Begin with waves.go, which defines the gate. To find out why a change waits, read waves_look.go.
 //
+//	the gate               setup makes it, run connects it with its mirror, decide changes its state, and look decides about a change.
+//	                       waves_change.go lists the values of a change
 //	the host that waits    store finds what must wait, roster whom to ask, question and ask put the question, and network carries it.
-//	                       part, writes, holds and fill handle a part of a change, a write in several mirrors, values aside and a fill
+//	                       part, writes, suspended and fill handle a part of a change, a write in several mirrors, values aside and a fill
 //	                       In a large network, news lets it wait behind a neighbour, and passes proves to it what others have run
 //	the host that answers  answer and evidence read the verdicts, blame tells a refusal from an earlier failure, and why explains a wait.
 //	                       repairs ends the refusal of another part of a write

@@ -1,79 +1,88 @@
 package mirrors
 
 import (
-	"cmp"
-	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
 
-// A waveGate holds the changes of one mirror until package wave lets them through. waves_ask.go puts its question to other hosts, and
-// waves_answer.go answers it there, from the verdicts of the mirrors and from what waves_memory.go has recorded.
+// This file defines the wave gate: its states, its invariants and its fields. waves_decide.go has the transitions, and waves_look.go
+// lists which function decides each reason to wait.
+//
+// With waves, a change goes live on a few hosts first. On the others it waits at a gate until those hosts have run it without an error.
+//
+// # Terms
+//
+//	change       the versions of values that the store has, and the files of a mirror lack
+//	write        the versions that were stored together. One write may reach several mirrors of a host
+//	look         one round in which a gate asks other hosts how far they are with its change. It ends with a decision
+//	claim        a gate's note to the other gates of its host that it keeps some writes back. They then keep their parts back, too
+//	guide        in a large network, a neighbour that waits with the same change and comes earlier in the order of hosts.
+//	             A gate asks only its guide, so that not all hosts dial the first ones
+//	news         what a guide tells the hosts behind it: whom it waits for and why, and who has run the change
+//	second gate  each mirror has two gates. While the first is stopped, values with a TTL go through the second one
+//	suspended    said of a value that the second gate has stopped. It leaves that gate, so that later values can pass
+//
+// # States
+//
+// The state is not stored. It follows from two fields of waveGate.current: the name of the change, and the last decision.
+//
+//	state       name   last        meaning
+//	new         empty  zero        no change has arrived yet, not even an empty one
+//	idle        empty  Take        nothing waits for other hosts
+//	waiting     set    no flag     it is not this host's turn yet, or the others cannot be asked
+//	stopped     set    Held        waiting alone will not help, as after a refusal elsewhere. status shows "held"
+//	needs lock  set    needsLock   it is this host's turn, but the mirror lacks its restart lock
+//	open        set    Take        the change may go live
+//
+// Only two events change the state:
+//
+//	arrive  the mirror has another change:       any state -> waiting, or idle if that change is empty
+//	adopt   a look at the current change ends:   waiting, stopped, needs lock or open -> any of these four
+//
+// So no state is final. A stopped gate keeps looking, because a retry may succeed on the host that refused. An open gate becomes idle
+// once the mirror has applied or refused the change. After a restart every gate is new, and its first look at a change recalls from the
+// memory which host was in the way.
+//
+// # Invariants
+//
+//   - At most one of Take, Held and needsLock is set in a decision.
+//   - current.queued has the versions of the change while the gate is waiting, is stopped or needs the lock. Otherwise it is empty.
+//   - current.last is about current.name. The decision of a look at another change never replaces it.
+//   - At most one look runs, and it runs exactly while looks.running is not nil. It may run in any state but new: an idle gate looks,
+//     too, in order to know which hosts were connected just before a change came.
+//   - The maps and lists in current and news are replaced, never changed. So a snapshot can share them.
+//   - Nobody reads the store, writes the memory or waits for another host with mu locked. Nobody locks the mu of two gates at once.
 
-const (
-	defaultHold = 10 * time.Second
-	wavesAsked  = 3 * time.Second // how long hosts on a LAN have to answer
-	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
-	wavesLinger = 5 * time.Second // about how long a connection outlasts a cut; see seeRelayed
-	wavesMargin = 5 * time.Second // for commands and questions, in each round
-	wavesPaths  = 256             // in one question to a host; see pagesOf
-	maxWaveText = 300             // bytes of a reason or of output from another host
-)
-
-// waves makes the gates of a host, and has what they share.
-type waves struct {
-	*waveNetwork
-	memory *waveMemory
-	claims *claims
-	locks  *locks // of the host, which a gate asks who goes first
-}
-
-func newWaves(o Options, file string) *waves {
-	memory := openWaveMemory(file, o.Log)
-	network := &waveNetwork{Options: o}
-	return &waves{waveNetwork: network, memory: memory, claims: restoreClaims(memory), locks: newLocks(network)}
-}
-
-// waveSettings are the settings of a mirror that concern its waves.
-type waveSettings struct {
-	Steps       wave.Steps    `json:"steps"`
-	Hold        time.Duration `json:"hold"`
-	Tests       uint32        `json:"tests"` // see apiv1.WaveQuestion
-	ShareOutput bool          `json:"share_output,omitempty"`
-	LockOnly    bool          `json:"lock_only,omitempty"` // the mirror has no waves of its own, so only the hosts of its restart lock are asked
-}
-
-// waveGate holds the changes of one mirror until enough other hosts have run them. It is the same for a mirror in the agent and for a
-// service. It asks in the background, so that its methods never wait for another host. It is safe for concurrent use.
+// waveGate keeps the changes of one mirror waiting until enough other hosts have run them. It lives in the agent, even if the mirror
+// runs in another process. It is safe for concurrent use.
 type waveGate struct {
-	*waveNetwork
-	waveSettings
-	memory *waveMemory
-	claims *claims
-	locks  *locks
-	dir    string       // of the mirror: its name in the memory
-	aside  *waveGate    // see newGate; nil: this is such a gate
-	wake   pause.Signal // of run, for both gates
+	// newGate sets these fields, and they never change. All gates of the host share the first four.
+	*waveNetwork              // carries questions to other hosts
+	memory       *waveMemory  // has what the gate must still know after a restart
+	claims       *claims      // has the claims of all gates of the host
+	locks        *locks       // are the restart locks of the host
+	waveSettings              // are the mirror's settings, such as its steps
+	dir          string       // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
+	aside        *waveGate    // is the mirror's second gate; nil in that gate itself
+	wake         pause.Signal // makes run call decide again; both gates of a mirror share it
 
 	// Only the running look uses these fields, so they need no mutex.
-	lookState
-	asked askedChange
+	lookState             // lasts as long as the gate
+	asked     askedChange // lasts as long as one change
 
 	// mu guards the fields below it.
 	mu      sync.Mutex
-	current currentChange // the change at the gate, and the decision about it
-	looks   lookSchedule  // whether a look runs, and whether the next one is wanted early
-	noted   notedMirror   // what the mirror has last said about itself
-	parts   partTurns     // which part of a change has its turn ahead of the rest; see waves_part.go
-	news    news          // what the gate tells the hosts whose guide it is; it outlasts the change by a minute
+	current currentChange // is the change at the gate, and the decision about it
+	looks   lookSchedule  // says whether a look runs, and whether the next one is wanted early
+	noted   notedMirror   // is what the mirror has last said about itself
+	parts   partTurns     // says which part of a change goes first, if values come faster than the waves pass
+	news    news          // is what the gate says as a guide. An idle gate keeps the news of its last change for a minute
 }
 
 // currentChange is the change at a gate. Its fields give the state of the gate. arrive replaces all of them together.
@@ -133,127 +142,56 @@ type askedChange struct {
 	passes passes
 }
 
-// decision is the result of a look.
+// decision says what a mirror is to do with the change at its gate. Each look makes one.
 type decision struct {
+	// Turn is the part for the mirror: Take, Held or neither, and Why it must wait.
 	mirror.Turn
-	brief     string // Why without the files, which not every host may read
-	blocker   wave.Blocker
-	stoppedBy wave.Blocker // with Held: see suspendedValue.By
-	unused    bool         // its turn has come, but another mirror of this host holds a part of the write
-	needsLock bool         // its turn has come, but the mirror lacks its restart lock
-	at, until time.Time    // when it was made, and when to look again
+	// at is when the decision was made, and until is when the next look is due.
+	at, until time.Time
 
-	passed   []mirror.Planned // a part of the change that another host has passed
-	released []mirror.Planned // see mirror.Mirror.Release; decide adds it
+	// These fields are for a change that is waiting or stopped.
+
+	// brief is Why without the step and the paths, for hosts that may not read those. It is empty if no look has named a reason.
+	brief string
+	// blocker is the host that this gate waits for, or that has refused its change. It is zero if there is no such host.
+	blocker wave.Blocker
+	// passed is a part of the change that another host has already run, and that may go first. It is usually empty.
+	passed []mirror.Planned
+
+	// These fields are for a stopped change.
+
+	// stoppedBy is the host that has stopped the change. It differs from blocker if the stop comes from the claim of another gate,
+	// and is zero if the mirror of that gate has refused the write itself, or does not run.
+	stoppedBy wave.Blocker
+	// unused says that it is this host's turn, but the claim of another gate stops the change. Other hosts must not wait for this one.
+	unused bool
+
+	// needsLock says that it is this host's turn, but the mirror lacks its restart lock.
+	needsLock bool
+
+	// released are pending values that have had their turn, and need not wait for newer ones. Only the copy that decide returns has them.
+	released []mirror.Planned
 }
 
-// again receives when the next look is due. It is nil while one runs, and for the zero decision.
-func (d *decision) again(looked <-chan struct{}) <-chan time.Time {
-	if looked != nil || d.at.IsZero() && d.until.IsZero() {
-		return nil
-	}
-	return time.After(time.Until(d.until))
-}
+// isSecond reports whether this is the second gate of its mirror.
+func (g *waveGate) isSecond() bool { return g.aside == nil }
 
-// asideSuffix makes the name of a second gate in the memory. No directory has a zero byte.
-const asideSuffix = "\x00aside"
-
-// newGate returns nil if the changes of a mirror wait for nobody.
-//
-// While a change is stopped, a mirror sets values with a TTL aside and tries them on top of its last good state. They need their own
-// waves, and the stopped change must keep what its gate knows. So each gate has a second one for them.
-func (w *waves) newGate(dir string, s waveSettings) *waveGate {
-	if len(s.Steps) == 0 {
-		return nil
-	}
-	wake := pause.NewSignal()
-	named := func(dir string) *waveGate {
-		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, locks: w.locks, waveSettings: s, dir: dir, wake: wake}
-	}
-	g := named(dir)
-	g.aside = named(dir + asideSuffix)
-	return g
-}
-
-func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold) }
-
-// run decides about the changes of a mirror in this process until ctx ends.
-func (g *waveGate) run(ctx context.Context, one *Mirror) {
-	var fails <-chan struct{}
-	if one.template != nil {
-		fails = one.template.Fails()
-	}
-	lock := lockGate{one: one}
-	for ctx.Err() == nil {
-		change, aside, lockChanged := one.Waiting(), one.WaitingAside(), one.ownLock.changes()
-		now := one.state()
-		now.lacksLock = lock.lacks(change, aside)
-		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered()}
-		g.note(&now)
-		d, looked := g.decide(now.waiting)
-		dAside, lookedAside := g.decideAside(aside)
-		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
-		var mayWork <-chan time.Time // no signal tells of a pass, and the hosts that this mirror has stopped wait to hear of it
-		if g.memory.get(g.dir).Announced != nil {
-			mayWork = time.After(time.Second)
-		}
-		select {
-		case <-mayWork:
-		case <-lockChanged:
-		case <-one.Waits():
-		case <-fails:
-		case <-g.wake:
-		case <-looked:
-		case <-lookedAside:
-		case <-d.again(looked):
-		case <-dAside.again(lookedAside):
-		case <-ctx.Done():
-		}
-	}
-}
-
-// note takes in the state of the mirror, with its changes.
-func (g *waveGate) note(s *state) {
-	g.setMirror(*s)
-	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands})
-	g.setLock(s.lockState())
-	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
-	g.noteClaims(s, refuses)
-	if refuses && !s.failsInPlace() {
-		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
-	}
-	onlyEditsStay := s.status.GetCause() == cause.Edited && s.status.GetPending() == 0
-	switch {
-	case (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace():
-		g.announce(false)
-		g.memory.update(g.dir, (*gateMemory).works)
-		g.memory.update(g.dir, (*gateMemory).repairParts)
-	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
-		g.announce(true)
-	}
-}
-
-func (g *waveGate) setMirror(s state) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.noted.state = s
-}
-
-// isStepped reports whether the mirror takes the steps of rollouts.
-func (g *waveGate) isStepped() bool {
+// takesRollouts reports whether the mirror follows the steps of rollouts. The values of a rollout then skip its waves.
+func (g *waveGate) takesRollouts() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.noted.state.status.GetRollouts()
 }
 
-// lastVerdict returns state.last as the gate has noted it.
+// lastVerdict returns how the check, commands and probe of the mirror's last change have ended. It is zero for a second gate.
 func (g *waveGate) lastVerdict() progress.Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.noted.state.last
 }
 
-// snapshot returns the gate at this moment, without what is in the memory. It returns nil for no gate.
+// snapshot returns a copy of the gate and its second gate, for status and for answers to other hosts. It does not read the memory.
+// It returns nil for a nil gate.
 func (g *waveGate) snapshot() *gateState {
 	if g == nil {
 		return nil
@@ -262,112 +200,4 @@ func (g *waveGate) snapshot() *gateState {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.current.queued, last: g.current.last, news: g.news, aside: aside}
-}
-
-// decideAside is decide for the values that a mirror has set aside. The second gate rests while none waits or is held.
-func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-chan struct{}) {
-	g.aside.mu.Lock()
-	rests := len(waiting) == 0 && g.aside.current.name == ""
-	g.aside.mu.Unlock()
-	if rests && len(g.suspended()) == 0 {
-		return d, nil
-	}
-	return g.aside.decide(waiting)
-}
-
-// decide returns what is known about the change that the mirror holds back, which may be none. It starts a look if one is due. While
-// one runs, looked is not nil, and is closed when decide knows more.
-func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
-	now := time.Now()
-	whole, err := awaitedOf(g.Store, pending, g.isStepped())
-	awaited, later := g.narrow(whole)
-	change := nameOfChange(awaited)
-	if err == nil && g.isNew(change) {
-		err = g.arrive(change, awaited, now)
-	}
-	if err != nil { // the agent stops
-		return decision{Turn: mirror.Turn{Why: err.Error()}, until: now.Add(wavesIdle)}, nil
-	}
-	if len(pending) > 0 && change == "" { // see noteClaims for the case that nothing is pending
-		g.claims.set(g.dir, claim{})
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if soon := g.current.last.at.Add(callGap); g.looks.called && !g.current.last.Take && soon.Before(g.current.last.until) {
-		g.current.last.until = soon
-	}
-	hasGotLock := g.current.last.needsLock && !g.noted.lock.lacks
-	if g.looks.running == nil && (hasGotLock || !now.Before(g.current.last.until)) {
-		g.looks.called = false
-		g.startLook(change, awaited)
-	}
-	d = g.current.last
-	if d.Take && len(later) > 0 { // the look at a part has just ended
-		d.Turn, d.until = mirror.Turn{Why: progress.WaitJustCome.String()}, now
-	}
-	d.released = g.parts.releasedOf(pending, whole)
-	return d, g.looks.running
-}
-
-// narrow returns the versions of a change that the gate asks about, and claims the others.
-func (g *waveGate) narrow(whole []mirror.Planned) (asked, later []mirror.Planned) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	asked, later = g.parts.narrow(whole, g.current.last.Held)
-	g.claims.set(g.dir+laterSuffix, claim{writes: writesOf(later)})
-	return asked, later
-}
-
-func (g *waveGate) isNew(change string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return change != g.current.name || g.current.last.at.IsZero()
-}
-
-// arrive takes in another change.
-func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time) error {
-	skips, err := skippedBy(g.Store, awaited)
-	if err != nil {
-		return err
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.current = currentChange{name: change, queued: versionsOf(awaited), skips: skips}
-	g.current.last = decision{Turn: mirror.Turn{Take: true}, at: now}
-	if change != "" {
-		g.current.last.Turn = mirror.Turn{Why: progress.WaitJustCome.String()}
-		g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now})
-		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
-	}
-	return nil
-}
-
-// startLook begins to decide about a change. The caller holds mu.
-func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
-	looked := make(chan struct{})
-	skips := g.current.skips
-	started := g.start(func(ctx context.Context) {
-		d := g.look(ctx, change, awaited, skips)
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if change == g.current.name && ctx.Err() == nil {
-			if d.Why != g.current.last.Why { // it is empty once the change may go live, and never has the output of a command
-				g.Log.Debug("the reason of a wait in the waves has changed", "dir", g.dir, "reason", d.Why)
-			}
-			g.current.last, g.current.queued = d, versionsOf(awaited)
-			if d.Take {
-				g.current.queued = nil
-			}
-		}
-		if ctx.Err() == nil {
-			g.parts.conclude(awaited, d)
-		}
-		g.looks.running = nil
-		close(looked)
-	})
-	if started {
-		g.looks.running = looked
-	} else {
-		g.current.last.until = time.Now().Add(time.Second)
-	}
 }

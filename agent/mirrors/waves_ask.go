@@ -123,7 +123,7 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 // pageQuestion returns the question of askPage.
 func (g *waveGate) pageQuestion(page []mirror.Planned) *apiv1.WaveQuestion {
 	question := g.question(page)
-	question.Aside = g.aside == nil || slices.ContainsFunc(page, g.suspended().has) // that host may still have it aside
+	question.Aside = g.isSecond() || slices.ContainsFunc(page, g.suspended().has) // that host may still have it aside
 	if g.asked.repeats {
 		withoutProof(question)
 	}

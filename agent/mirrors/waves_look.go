@@ -12,44 +12,126 @@ import (
 	"syncagent/sync/wave"
 )
 
-// look decides about a change. With none it only notes who is connected.
+// This file has the look: one round in which a gate asks other hosts how far they are with its change, and decides whether this host
+// may take it. waves.go describes the gate. The rules are in a wave.Turn, which the look feeds with hosts and their answers.
+//
+// `syncagent status` prints the reason of the last look after "a change waits for its turn: " or "held back: ". These functions
+// decide it, in this order. Each may overrule those before it, except that a look ends at once if it cannot ask:
+//
+//	function                 decides                                        example of its reason
+//	cannotAsk                this host is starting or paused                this host has just started, and looks for the others
+//	Turn.Look in sync/wave   whose turn it is; see tally.verdict there      web1 is trying it; web1 stopped it: ...
+//	verdictWithLock          a failing holder of the lock goes first        none: it only ends a wait
+//	withOtherGates           the rest of a write waits in another mirror    another mirror of this host ...
+//	decision.withLock        the mirror lacks its restart lock              it waits for a restart lock
+//
+// Before the first look at a change, the reason is "it has just come". internal/progress/wait.go lists all sentences.
+//
+// Only one look of a gate runs at a time. So this code uses the gate's lookState and askedChange without a mutex.
+
+// look decides about a change, and blocks while it asks other hosts. change is the name of the versions in awaited, and is empty if none
+// waits. skips are the versions that they have replaced before the mirror had them.
 func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mirror.Planned) decision {
 	if g.turn == nil {
 		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
-		g.relayed() // from now on, the network keeps track of them
+		g.relayed() // this first call makes the network keep track of the hosts behind relays
 	}
 	now, lock := time.Now(), g.lockState()
 	g.updateRoster(change, awaited)
-	hosts, connected := g.roster.hosts, g.roster.connected
-	if g.aside == nil {
-		g.reviewSuspensions(ctx, hosts)
+	if g.isSecond() {
+		g.reviewSuspensions(ctx, g.roster.hosts)
 		now = time.Now()
 	}
 	if change == "" {
-		g.asked.values, g.waitsSince, g.asked.passes = nil, time.Time{}, nil
-		g.expireNews()
-		g.turn.Idle()
-		g.turn.See(now, connected)
-		return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
+		return g.lookWhileIdle(now)
 	}
 	if why := g.cannotAsk(); why != "" {
-		g.setNews(change, news{})
+		g.setNews(change, news{}) // so no other host waits behind this one
 		return decision{Turn: mirror.Turn{Why: why}, at: now, until: now.Add(time.Second)}
 	}
 	if !slices.Equal(g.asked.values, awaited) {
 		g.begin(change, awaited)
 		g.turn.SetExpiring(g.Tests&testsTemplate != 0 && len(expiringOf(g.Store, awaited)) == len(awaited))
-		g.asked.repeats, g.asked.divisible = onlyRepeats(g.Store, awaited), isDivisible(g.Store, awaited)
+		g.asked.repeats = onlyRepeats(g.Store, awaited)
+		g.asked.divisible = isDivisible(g.Store, awaited)
 	}
+
+	v, passed := g.askOthers(ctx, now, change, awaited, skips)
+	if ctx.Err() != nil || g.cannotAsk() != "" { // this host was stopped or paused meanwhile, so the silence of others means nothing
+		return decision{Turn: mirror.Turn{Why: progress.WaitInterrupted.String()}, at: now, until: now.Add(time.Second)}
+	}
+	v = g.verdictWithLock(v, lock)
+	g.setNews(change, g.newsOf(v, awaited)) // for the hosts that wait behind this one
+
+	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
+	if !v.Take {
+		// In a large network, a verdict without a step may still name the host that blocked the previous change. Do not record that.
+		if v.Step > 0 || !g.turn.Follows() {
+			g.memory.waits(g.dir, change, awaited, v.Obstacle)
+		}
+		why := g.reason(v, awaited)
+		d = decision{
+			Turn: mirror.Turn{Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path}, at: now, until: time.Now().Add(v.Again),
+			brief: why.Brief(), blocker: v.Obstacle, passed: passed, stoppedBy: v.Obstacle,
+		}
+	}
+	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
+	if d.Take || d.Held {
+		g.noteSuspensions(awaited, d)
+		g.waitsSince = time.Time{}
+	}
+	if d.Take {
+		g.recordTaken(awaited, v.Hosts)
+	}
+	return d
+}
+
+// lookWhileIdle is the look of a gate at which nothing waits. It notes which hosts are connected, because a host that vanishes just
+// before the next change comes may have got that change first, and may have died of it.
+func (g *waveGate) lookWhileIdle(now time.Time) decision {
+	g.asked.values = nil
+	g.asked.passes = nil
+	g.waitsSince = time.Time{}
+	g.expireNews()
+	g.turn.Idle()
+	g.turn.See(now, g.roster.connected)
+	return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
+}
+
+// begin starts asking about another change. It tells the turn how that relates to the previous change, which may date from before a
+// restart. A repair must not wait for the hosts that the bad change has taken down, but a change that only adds to it stays stopped.
+func (g *waveGate) begin(change string, awaited []mirror.Planned) {
+	blocker, keepsSuspects := g.memory.blocker(g.dir, change, versionsOf(awaited))
+	if !keepsSuspects { // no version was suspected of doing harm, or one of them has been replaced
+		g.turn.Replaced()
+	}
+	last := g.lastVerdict()
+	firstFilesUnproven := last.Result == progress.ResultOpen && last.Change == 0
+	if last.Result == progress.ResultRefused || firstFilesUnproven {
+		g.turn.MayRepair()
+	}
+	// Once a stopped change is repaired, the values that were refused behind it become the change. Their refusal still counts.
+	if by, refused := g.suspended().refusalOf(awaited); refused && !blocker.Refused {
+		blocker = by
+	}
+	g.turn.Recall(blocker)
+	g.asked.values = awaited
+	g.asked.since = time.Now()
+	g.asked.passes = passes{}
+	g.waitsSince = cmp.Or(g.waitsSince, g.asked.since)
+}
+
+// askOthers has the turn ask other hosts about a change, and returns its verdict. If the change may be divided, passed is the largest
+// part of it that one of these hosts has already run.
+func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, awaited, skips []mirror.Planned) (v wave.Verdict, passed []mirror.Planned) {
 	g.turn.Members(g.roster.readers)
-	g.seeAskers(now)
-	g.setPasses(awaited)
+	g.seeAskers(now)     // a host that has just asked this one was alive, and may have the change
+	g.setPasses(awaited) // a host that has signed that it runs the change need not be asked
 	g.seeRelayed(now)
-	var passed []mirror.Planned // by the host that has got furthest
-	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer {
+	ask := func(ids []wave.ID) map[wave.ID]wave.Answer { // the turn chooses the hosts, and may call this several times
 		answers := map[wave.ID]wave.Answer{}
-		replies := g.askAll(ctx, ids, hosts, awaited)
-		g.addPasses(replies, hosts, awaited)
+		replies := g.askAll(ctx, ids, g.roster.hosts, awaited)
+		g.addPasses(replies, g.roster.hosts, awaited)
 		for id, r := range replies {
 			answers[id] = r.Answer
 			if g.LockOnly {
@@ -62,76 +144,43 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 				passed = part
 			}
 		}
-		g.seeRelayed(now)
+		g.seeRelayed(now) // a relay may have been lost while the hosts answered
 		return answers
-	})
-	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
-		return decision{Turn: mirror.Turn{Why: progress.WaitInterrupted.String()}, at: now, until: now.Add(time.Second)}
 	}
-	v = g.verdictWithLock(v, lock)
-	g.setNews(change, g.newsOf(v, awaited))
-	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
-	if !v.Take {
-		if v.Step > 0 || !g.turn.Follows() { // else the blocker is still that of the change before, and must not be blamed on this one
-			g.memory.waits(g.dir, change, awaited, v.Obstacle)
-		}
-		why := g.reason(v, hosts, awaited)
-		d.Turn = mirror.Turn{Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path}
-		d.brief, d.blocker, d.until = why.Brief(), v.Obstacle, time.Now().Add(v.Again)
-		d.passed, d.stoppedBy = passed, v.Obstacle
-	}
-	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
-	if d.Take || d.Held {
-		g.noteSuspensions(awaited, d)
-		g.waitsSince = time.Time{}
-	}
-	if d.Take {
-		isDeleted := func(path string) bool {
-			stored, _ := storedAt(g.Store, []string{path}) // it fails only when the agent stops
-			return stored[path].deleted
-		}
-		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), isDeleted)
-	}
-	return d
+	v = g.turn.Look(now, change, g.roster.connected, ask)
+	return v, passed
 }
 
-// seeRelayed tells the turn about the members behind relays, during the look that began at a time.
+// seeRelayed tells the turn when each host behind a relay was last seen. began is the start of the running look.
 //
-// A repair waits only for the hosts that are there at its first look. A relay that stops is missed at once, unlike a line that is cut.
-// So the hosts behind it linger, or each of them would take a repair that it has just passed on.
+// A repair waits only for the hosts that are present at its first look. A direct connection seems alive for some seconds after a network
+// partition, but a relay that stops is missed at once. So the hosts behind it count as present for as long. Otherwise each of them
+// would take at once a repair that it has just sent to the others.
 func (g *waveGate) seeRelayed(began time.Time) {
 	for member, c := range g.relayed() {
 		lingers := c.Cut && began.Sub(c.Last) < wavesLinger
-		if lingers || c.Last.After(began) { // the turn's clock stands still during a look
+		if lingers || c.Last.After(began) { // the turn knows no time later than the start of the look
 			c.Last = began
 		}
 		g.turn.SeeRelayed(g.place(member), c.Last, c.Reachable)
 	}
 }
 
-// begin tells the turn how a change relates to the one before it, or to the one before a restart.
-func (g *waveGate) begin(change string, awaited []mirror.Planned) {
-	o, stands := g.memory.blocker(g.dir, change, versionsOf(awaited))
-	if !stands {
-		g.turn.Replaced()
+// recordTaken saves that the gate has let a change through, and how many hosts take part in its waves. This host answers the questions
+// of other hosts from that record.
+func (g *waveGate) recordTaken(change []mirror.Planned, hosts int) {
+	isDeleted := func(path string) bool {
+		stored, _ := storedAt(g.Store, []string{path}) // the store fails only when the agent shuts down
+		return stored[path].deleted
 	}
-	if last := g.lastVerdict(); last.Result == progress.ResultRefused || last.Result == progress.ResultOpen && last.Change == 0 {
-		g.turn.MayRepair()
-	}
-	if by, refused := g.suspended().refusalOf(awaited); refused && !o.Refused { // it has taken the place of the stopped change
-		o = by
-	}
-	g.turn.Recall(o)
-	g.asked.values, g.asked.since = awaited, time.Now()
-	g.waitsSince = cmp.Or(g.waitsSince, g.asked.since)
-	g.asked.passes = passes{}
+	g.memory.took(g.dir, change, hosts, g.lastVerdict(), isDeleted)
 }
 
 // reason adds the name of the host, the step and the file to the words of a verdict. Those stay text, since another host may have sent them.
-func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) progress.Wait {
+func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) progress.Wait {
 	w := progress.Wait{Kind: progress.WaitOther, Cause: v.Why, Step: v.Step, Steps: g.Steps.Len(), Paths: len(awaited)}
 	w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
-	if who, named := hosts[v.Who]; named {
+	if who, named := g.roster.hosts[v.Who]; named {
 		w.Host = nameOfHost(who)
 	} else if v.Who != (wave.ID{}) {
 		w.Host = "a host that is no longer a member"
@@ -139,4 +188,5 @@ func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awai
 	return w
 }
 
+// nameOfHost returns the name by which messages refer to a host: its alias, its name, or else its key.
 func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }

@@ -38,7 +38,7 @@ type news struct {
 // topic names a change, and all else that the verdict on it depends on. The caller holds mu.
 func (g *waveGate) topic(change []mirror.Planned) []byte {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%q %d %d %q %t\n", g.Steps, g.hold(), g.Tests, g.noted.state.template, g.aside == nil)
+	fmt.Fprintf(sum, "%q %d %d %q %t\n", g.Steps, g.hold(), g.Tests, g.noted.state.template, g.isSecond())
 	for _, p := range change {
 		fmt.Fprintf(sum, "%q %s %s\n", p.Path, p.Version, p.Had)
 	}

@@ -25,7 +25,7 @@ type roster struct {
 func (g *waveGate) updateRoster(change string, awaited []mirror.Planned) {
 	r, rights := &g.roster, g.Store.Policy()
 	isCurrent := change != "" && change == r.change && rights == r.rights && g.turn.Follows()
-	asksNobody := change == "" && g.aside != nil // a second gate also asks about its holds
+	asksNobody := change == "" && !g.isSecond() // a second gate also asks about its holds
 	peers := g.Peers
 	if (isCurrent || asksNobody) && g.Connected != nil {
 		peers = g.Connected

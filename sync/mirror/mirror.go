@@ -104,7 +104,7 @@ const (
 	//   - too many files would be removed, or the host may no longer read them;
 	//   - another host has stopped the change;
 	//   - the check blocks a repair, such as the undo of a local edit;
-	//   - a large file of the change has not arrived for a long time, or does not fit on the disk.
+	//   - a large file of the change has not arrived, because it does not fit on the disk.
 	StateHeld    State = "held"
 	StateFailing State = "failing" // repeated until it works: disk full, source not there
 	StateHalted  State = "halted"  // the root is not what it was
