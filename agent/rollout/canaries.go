@@ -11,7 +11,8 @@ import (
 
 // The success of a balancer proves nothing for the web servers. So if the first step is a number, no later step reaches two hosts of a
 // set (sets.go) before one host has run the change for that set. Such canaries go before their step, one at a time, so that a change which
-// is bad for all stops at one host. If the first step is a name, the steps only get a warning.
+// is bad for all stops at one host. For the same reason, a step that has one host of each of two roles waits for a canary if no host has
+// passed their file. If the first step is a name, the steps only get a warning.
 //
 // A move counts its hosts as canaries by their settings, since the rollout may change their templates. The next move takes that back
 // where a text has stayed the same.
@@ -92,6 +93,9 @@ func (s *Status) openSets(sets []set) (open []set) {
 		needed := slices.ContainsFunc(one.members, func(h Host) bool { return !settled(h) })
 		if needed && !slices.ContainsFunc(one.provers, passed) {
 			one.members, one.provers, one.presumed = left(one.members), left(one.provers), left(one.presumed)
+			if slices.ContainsFunc(one.sharers, passed) {
+				one.sharers = nil
+			}
 			open = append(open, one)
 		}
 	}
@@ -108,7 +112,7 @@ func (s *Status) withoutCanaries(more []Host) move {
 // withCanaries returns the next move, given the hosts that the next step adds by itself.
 func (s *Status) withCanaries(hosts, more []Host, open []set) move {
 	m := move{more: more}
-	lacking := slices.DeleteFunc(slices.Clone(open), func(one set) bool { return len(among(one.members, more)) < 2 })
+	lacking := slices.DeleteFunc(slices.Clone(open), func(one set) bool { return !one.needsCanaryBefore(more) })
 	if s.Begun > 0 && isNumbered(s.Steps[0]) && len(lacking) > 0 {
 		canary := bestCanary(more, lacking)
 		m.more = []Host{canary}
@@ -118,6 +122,12 @@ func (s *Status) withCanaries(hosts, more []Host, open []set) move {
 		m.coverage = s.coverageAfter(hosts, m.more, open)
 	}
 	return m
+}
+
+// needsCanaryBefore reports whether a step has two hosts of an open set, or has one and also gives its untested file to another role.
+func (one set) needsCanaryBefore(step []Host) bool {
+	members := len(among(one.members, step))
+	return members > 1 || (members == 1 && len(among(one.sharers, step)) > 1)
 }
 
 // bestCanary returns the first host of a step among those that can prove the most sets.

@@ -19,6 +19,7 @@ type set struct {
 	members  []Host
 	provers  []Host // whose success counts for the members; a host whose text has stayed the same is none
 	presumed []Host // use the file under an earlier release, so their success may count
+	sharers  []Host // use the file in any role, and their text has not stayed the same; in an open set, none once one of them has passed
 }
 
 // hostUses is a host with its uses of one file.
@@ -69,8 +70,9 @@ func setsAt(path string, hosts []hostUses) (sets []set) {
 			}
 		}
 	}
+	sharers := with(func(u use) bool { return !u.sameText })
 	for _, role := range roles {
-		s := set{path: path, role: role, provers: with(func(u use) bool { return u.role.CountsFor(role) && !u.sameText })}
+		s := set{path: path, role: role, sharers: sharers, provers: with(func(u use) bool { return u.role.CountsFor(role) && !u.sameText })}
 		s.members = with(func(u use) bool { return u.role == role || !role.Known() })
 		if role.Known() {
 			s.presumed = with(func(u use) bool { return !u.role.Known() })
@@ -82,7 +84,7 @@ func setsAt(path string, hosts []hostUses) (sets []set) {
 		}
 	}
 	if rest := with(func(u use) bool { return slices.Contains(unique, u.role) }); len(rest) > 1 {
-		sets = append(sets, set{path: path, mixed: true, members: rest, provers: rest})
+		sets = append(sets, set{path: path, mixed: true, members: rest, provers: rest, sharers: sharers})
 	}
 	return sets
 }
