@@ -25,6 +25,8 @@ type layout struct {
 	reads  []string // the paths that a template may read
 	// shows returns the paths whose words are in the template's output, given those of reads. nil: all of them.
 	shows func(s stock, reads []string) []string
+	// branches says that the template reads only its first path and those that it shows.
+	branches bool
 }
 
 const (
@@ -50,7 +52,7 @@ var layouts = []*layout{
 		reads: []string{rolePrefix + "/conf"},
 	},
 	{
-		name:  "template with a switch",
+		name: "template with a switch", branches: true,
 		text:  `{{if keyExists "/cfg/app/{role}/sub/extra"}}{{key "/cfg/app/{role}/conf"}}{{else}}{{key "/cfg/app/{role}/old"}}{{end}}`,
 		reads: []string{rolePrefix + "/" + extraName, rolePrefix + "/conf", rolePrefix + "/old"},
 		shows: func(s stock, reads []string) []string {
@@ -72,7 +74,7 @@ var layouts = []*layout{
 		shows: firstPresent,
 	},
 	{
-		name: "stored template with editions", stored: "/cfg/templates/{role}/" + editionName,
+		name: "stored template with editions", stored: "/cfg/templates/{role}/" + editionName, branches: true,
 		reads: []string{"/cfg/templates/{role}/" + editionName, rolePrefix + "/conf", rolePrefix + "/old"},
 		shows: func(s stock, reads []string) []string {
 			if s[reads[0]].readsOld {
@@ -154,6 +156,19 @@ func (a *app) sources() []string {
 
 func (a *app) uses(p string) bool {
 	return slices.ContainsFunc(a.sources(), func(prefix string) bool { return isBelow(p, prefix) })
+}
+
+// follows reports whether the app reads a path while the store has some values.
+func (a *app) follows(s stock, p string) bool {
+	if !a.uses(p) || !a.node.mayRead(p) {
+		return false
+	}
+	return !a.branches || p == a.sources()[0] || slices.Contains(a.shows(s, a.sources()), p)
+}
+
+// showsWord reports whether the files of the app have a word while the store has some values.
+func (a *app) showsWord(s stock, w *word) bool {
+	return slices.Contains(a.wants(s).words(), w.String())
 }
 
 // wants returns the files that some values mean for the app.

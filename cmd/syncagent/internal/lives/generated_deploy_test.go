@@ -24,14 +24,37 @@ type deploy struct {
 
 	before       stock // the values
 	began, ended time.Duration
-	interrupted  bool
+	interrupted  bool              // by the exit code of one of its commands
+	cancelled    bool              // the operator has pressed Ctrl-C during its last command
 	result       result            // of its last command
+	stepped      []string          // the hosts that the commands of a rollout have listed in their steps
 	stored       bool              // the store has the change afterwards
 	files        map[*app]fileTree // at the moment at which that command returned
 	runs         []appRun          // until then
 }
 
 func (d *deploy) isRollout() bool { return d.way == "rollout" }
+
+// beginsWithOne reports whether a deploy is a rollout whose first step is one host by number.
+func (d *deploy) beginsWithOne() bool { return strings.HasPrefix(d.steps, "1,") }
+
+// after returns the values with the change.
+func (d *deploy) after() stock { return d.before.with(d.change) }
+
+// names reports whether the last line of a rollout names a host, on which it has then not seen its change.
+func (d *deploy) names(n *node) bool {
+	return d.isRollout() && d.stored && strings.Contains(lastLine(d.result), n.name)
+}
+
+// leavesOut reports whether a host was in no step of a rollout that was interrupted before it could name such hosts.
+func (d *deploy) leavesOut(n *node) bool {
+	return d.cancelled && strings.Contains(lastLine(d.result), "any host outside the steps") && !slices.Contains(d.stepped, n.name)
+}
+
+// reachesBySteps reports whether a host gets a deploy by the steps of a rollout, and not as an ordinary write.
+func (d *deploy) reachesBySteps(n *node) bool {
+	return d.isRollout() && n.mayRead(d.prefix) && !d.names(n) && !d.leavesOut(n)
+}
 
 // perform types the commands of a deploy, and has their outcome judged.
 func (h *history) perform(d *deploy) {
@@ -73,11 +96,13 @@ func (h *history) attend(d *deploy, limit time.Duration, args ...string) {
 		defer close(done)
 		d.result = h.driver.tryUntil(ctx, append(args, h.driver.socket())...)
 		d.ended, d.files, d.runs = h.book.now(), filesOf(apps), h.book.all()
+		d.cancelled = ctx.Err() != nil
 		h.book.note("%sexit code %d", d.result.stderr, d.result.code)
 	}()
 	h.pass(min(limit, 20*time.Minute), done)
 	interrupt()
 	<-done
+	d.stepped = append(d.stepped, strings.Fields(stepsOf(d.result))...)
 	if d.result.code == cli.ExitInterrupted {
 		d.interrupted = true
 		h.seen.add("event", "a command is interrupted")
@@ -94,8 +119,6 @@ func filesOf(apps []*app) map[*app]fileTree {
 	}
 	return all
 }
-
-func (h *history) allFiles() map[*app]fileTree { return filesOf(h.apps()) }
 
 // arguments returns the command of a deploy.
 func (h *history) arguments(d *deploy) (args []string) {

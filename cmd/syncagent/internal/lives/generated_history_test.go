@@ -68,10 +68,10 @@ func (h *history) chapter() {
 	var last stock
 	for i := range oneOf(l, 1, 1, 2, 2, 3) {
 		h.stir(stormy)
-		before, d := h.allFiles(), h.drawDeploy(h.drawChange(last))
+		d := h.drawDeploy(h.drawChange(last))
 		h.perform(d)
 		if i == 0 {
-			h.requireWayBack(d, before)
+			h.requireWayBack(d)
 		}
 		last = d.change
 		if len(h.stock.bad()) > 0 && l.percent(70) {

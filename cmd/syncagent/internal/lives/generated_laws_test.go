@@ -53,6 +53,11 @@ func (h *history) troubled(n *node, from, until time.Duration, is func(troubleKi
 	return slices.ContainsFunc(h.begun, func(t *trouble) bool { return is(t.kind) && t.touches(n, from, until) })
 }
 
+// wasEdited reports whether the files of an application may have had a local edit within a span of time.
+func (h *history) wasEdited(a *app, from, until time.Duration) bool {
+	return slices.ContainsFunc(h.begun, func(t *trouble) bool { return t.edited == a && t.touches(a.node, from, until) })
+}
+
 func (k troubleKind) is(other troubleKind) bool { return k == other }
 
 // healthy reports whether all hosts have been so during this chapter.
@@ -171,8 +176,10 @@ func (h *history) requireTruth(d *deploy) {
 		h.requireDelivered(d, after)
 	case code == cli.ExitInterrupted, d.interrupted && d.stored: // there was nothing left to continue
 	case len(after.bad()) > 0, !h.healthy():
-	case !h.concernsSomebody(d, after):
-		h.seen.add("not judged", "the failure of a deploy that reloads no application")
+	case !h.concernsSomebody(d) && d.isRollout():
+		h.excuse(noCanary)
+	case !h.concernsSomebody(d):
+		h.excuse(noMirror)
 	case d.isRollout() && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
 		h.excuse(expiredMeanwhile)
 	default:
@@ -190,48 +197,60 @@ func isShown(want stock, shown map[string]string) bool {
 	return true
 }
 
-// concernsSomebody reports whether a deploy changes the files of an application with a reload command that can take part in it.
-func (h *history) concernsSomebody(d *deploy, after stock) bool {
+// concernsSomebody reports whether an application that can take part in a deploy reads one of its paths.
+func (h *history) concernsSomebody(d *deploy) bool {
 	return slices.ContainsFunc(h.apps(), func(a *app) bool {
-		return a.onChange && (!d.isRollout() || a.node.mayRead(d.prefix)) && !maps.Equal(a.wants(h.stock), a.wants(after))
+		reads := slices.ContainsFunc(d.change.paths(), func(p string) bool { return a.follows(d.before, p) })
+		return reads && (!d.isRollout() || a.node.mayRead(d.prefix))
 	})
 }
 
-// requireDelivered requires that all applications had a change when its command succeeded, except on hosts that a rollout names.
+// requireDelivered requires that all applications had a change when its command succeeded.
 func (h *history) requireDelivered(d *deploy, after stock) {
 	for _, a := range h.apps() {
-		named := d.isRollout() && strings.Contains(lastLine(d.result), a.node.name)
-		isNew := a.node.joined >= h.opened // the command may not know it, or its services
-		if named {
-			continue
-		}
-		if isNew || h.troubled(a.node, h.opened, d.ended, localEdit.is) {
-			h.seen.add("not judged", "exit code 0 on a host that is new or was edited")
-			continue
-		}
-		// Earlier changes of this chapter may still be held, and decide whether a template shows a value.
-		surely := a.wants(h.atRest.with(d.change)).words()
-		want, files, loaded := a.wants(after).words(), d.files[a].words(), lastRun(d.runs, a, "restart")
-		for p, w := range d.change {
-			switch {
-			case w == nil && h.stock[p] != nil && h.stock[p].expires == 0:
-				if old := h.stock[p]; slices.Contains(files, old.String()) || loaded.has(old) {
-					h.breach("truth", "exit code 0, but %s still has %v", a, old)
-				}
-			case w == nil || !slices.Contains(want, w.String()) || !slices.Contains(surely, w.String()):
-			case a.notices(w):
-				h.breach("truth", "exit code 0, but %s fails with %v", a, w)
-			case !slices.Contains(files, w.String()):
-				h.breach("truth", "exit code 0, but the files of %s lack %v", a, w)
-			case a.onChange && (!loaded.has(w) || !loaded.passed()):
-				h.breach("truth", "exit code 0, but %s has not loaded %v", a, w)
-			}
+		lack := h.lackOf(a, d, after)
+		switch {
+		case lack == "":
+			h.seen.add("judged", "applications at exit code 0")
+		case d.names(a.node):
+			h.excuse(namedByRollout)
+		case d.leavesOut(a.node):
+			h.excuse(outsideTheSteps)
+		case a.node.joined >= d.began: // exit code 0 is about the hosts that were members when the command began
+			h.seen.add("no law applies", "exit code 0 on a host that joined after the command began")
+		case h.wasEdited(a, d.began, d.ended): // the files show the operator's edit, whatever the deploy has done
+			h.seen.add("no law applies", "exit code 0 for files that were just edited")
+		default:
+			h.breach("truth", "exit code 0, but %s", lack)
 		}
 	}
 }
 
+// lackOf says what an application lacked of a change when its command returned; empty: nothing.
+func (h *history) lackOf(a *app, d *deploy, after stock) string {
+	// Earlier changes of this chapter may still be held, and decide whether a template shows a value.
+	surely := h.atRest.with(d.change)
+	files, loaded := d.files[a].words(), lastRun(d.runs, a, "restart")
+	for p, w := range d.change {
+		switch old := h.stock[p]; {
+		case w == nil && old != nil && old.expires == 0:
+			if slices.Contains(files, old.String()) || loaded.has(old) {
+				return fmt.Sprintf("%s still has %v", a, old)
+			}
+		case w == nil || !a.showsWord(after, w) || !a.showsWord(surely, w):
+		case a.notices(w):
+			return fmt.Sprintf("%s fails with %v", a, w)
+		case !slices.Contains(files, w.String()):
+			return fmt.Sprintf("the files of %s lack %v", a, w)
+		case a.onChange && (!loaded.has(w) || !loaded.passed()):
+			return fmt.Sprintf("%s has not loaded %v", a, w)
+		}
+	}
+	return ""
+}
+
 // The law of the way back: after a failed check or a rollback, the files and directories are as before. The deploy began at rest.
-func (h *history) requireWayBack(d *deploy, before map[*app]fileTree) {
+func (h *history) requireWayBack(d *deploy) {
 	takenBack := d.isRollout() && !d.stored
 	if !takenBack && len(d.change.bad()) == 0 {
 		return
@@ -239,24 +258,36 @@ func (h *history) requireWayBack(d *deploy, before map[*app]fileTree) {
 	h.pass(6*time.Second, nil)
 	for _, a := range h.apps() {
 		left := h.await(2*time.Minute, func() string {
-			troubled := h.troubled(a.node, h.opened, h.book.now(), func(k troubleKind) bool { return k != slowServices })
 			if !takenBack && !h.hasRefused(a, d) {
 				return ""
 			}
-			if troubled {
-				h.seen.add("not judged", "the way back on a host with a trouble")
-				return ""
-			}
-			if has := a.files(); !maps.Equal(has, before[a]) {
-				return fmt.Sprintf("%s has the files %v, want %v", a, has, before[a])
-			}
-			h.seen.add("judged", "ways back")
-			return ""
+			return h.notBack(a, d, takenBack)
 		})
 		if left != "" {
 			h.breach("the way back", "%s", left)
 		}
 	}
+}
+
+// notBack says how the files of an application differ from those before a deploy; empty: they do not, or need not yet.
+func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
+	has, want, now := a.files(), a.wants(d.before), h.book.now()
+	is := func(kind func(troubleKind) bool) bool { return h.troubled(a.node, now, now, kind) }
+	switch {
+	case maps.Equal(has, want), len(has) == 0 && a.node.joined >= h.opened && !takenBack: // a new host had no files
+		h.seen.add("judged", "ways back")
+	case is(hostOff.is): // it runs no mirror, and the law of progress covers its return
+		h.seen.add("no law applies", "the way back on a host that is off")
+	case h.wasEdited(a, now, now): // the files show the operator's edit, whatever the deploy has done
+		h.seen.add("no law applies", "the way back of files that were just edited")
+	case takenBack && is(networkCut.is):
+		h.excuse(keepsNewFiles)
+	case takenBack && is(appsDead.is) && a.isTemplate():
+		h.excuse(oldTextRefused)
+	default:
+		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
+	}
+	return ""
 }
 
 // hasRefused reports whether a command has failed with a bad word of a deploy, so that the settings promise the old files.

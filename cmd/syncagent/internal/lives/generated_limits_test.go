@@ -21,6 +21,8 @@ var (
 		"Two programs that read the same file can count as one role")
 	otherText = stated("a canary has passed another text of the same write", "docs/rollouts.md",
 		"If one write or rollout changes that text anywhere, the host counts for all of it, even for a default that it overrides")
+	severalWrites = stated("a canary has passed another text of several writes at once", "docs/rollouts.md",
+		"So does a host that takes several writes at once")
 	canaryUnreachable = stated("the canary was unreachable", "docs/mirror-rules.md",
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
 	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
@@ -29,6 +31,18 @@ var (
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
+	namedByRollout = stated("a rollout names a host on which it has not seen its change", "docs/rollouts.md",
+		"The last line names these hosts, and the exit code is still 0")
+	outsideTheSteps = stated("a rollout was interrupted after its last write", "docs/rollouts.md",
+		"If you interrupt the command after it has stored the values, that line says `any host outside the steps` instead")
+	noMirror = stated("a wait fails because no host uses the change", "docs/concepts.md",
+		"`--for triggered` skips hosts without a mirror for the path, and fails if no host has one")
+	noCanary = stated("a rollout fails because no host can try it", "docs/mirror-rules.md",
+		"no connected host uses a changed path and may read the whole prefix")
+	keepsNewFiles = stated("an unreachable host keeps the files of a rollout", "docs/mirror-rules.md",
+		"That host keeps the new files until it reconnects")
+	oldTextRefused = stated("a dead application refuses the old text of a template", "docs/mirror-rules.md",
+		"A rollout is rolled back | Forced | No waves, but commands can refuse the text")
 	lockConfirmed = stated("mirror confirm skips the lock and the check", "docs/reference.md",
 		"On this host, the next run skips its restart lock")
 	expirySkipsCheck = stated("an expiry skips the check", "docs/restart-lock.md",

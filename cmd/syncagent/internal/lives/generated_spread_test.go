@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,12 +25,41 @@ func (h *history) requireSpread() {
 		if slices.ContainsFunc(h.book.all(), func(r appRun) bool { return r.has(w) && r.result == "failed" }) {
 			h.seen.add("bad change", "tried, and failed a command")
 		}
+		h.requireOneHost(w)
 		loads := h.loadsOf(w)
 		for i, l := range loads {
 			if l.notices(w) {
 				h.judgeLoad(w, l, loads[:i])
 			}
 		}
+	}
+}
+
+// requireOneHost requires that a word which harms all roles stops at one host, if a rollout begins with one. A failed check counts, too.
+func (h *history) requireOneHost(w *word) {
+	d := w.deploy
+	users := those(h.apps(), func(a *app) bool { return (a.check || a.onChange) && a.uses(w.path) && a.node.mayRead(d.prefix) })
+	harmless := slices.ContainsFunc(users, func(a *app) bool { return !a.notices(w) })
+	if !d.beginsWithOne() || harmless {
+		return
+	}
+	var tries []load
+	for _, a := range users {
+		i := slices.IndexFunc(d.runs, func(r appRun) bool { return r.app == a.String() && r.has(w) })
+		if i >= 0 && d.reachesBySteps(a.node) {
+			tries = append(tries, load{a, d.runs[i].at, i})
+		}
+	}
+	slices.SortFunc(tries, func(a, b load) int { return a.index - b.index })
+	if slices.ContainsFunc(users, func(a *app) bool { return a.role != users[0].role }) && len(tries) > 0 {
+		h.seen.add("judged", "rollouts of a file that is bad for several roles")
+	}
+	for _, second := range those(tries, func(l load) bool { return l.node != tries[0].node }) {
+		excuse := h.passedOtherText(w, second)
+		if excuse == nil {
+			h.breach("spread", "%v harms all roles, but %s has tried it at %v, and %s had at %v", w, second.app, second.at, tries[0].app, tries[0].at)
+		}
+		h.excuse(excuse)
 	}
 }
 
@@ -61,8 +91,9 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	case slices.ContainsFunc(earlier, func(e load) bool { return h.standsIn(e.app, l.app, w) }):
 		h.excuse(otherProgram)
 		return
-	case h.passedOtherText(w, l):
-		h.excuse(otherText)
+	}
+	if excuse := h.passedOtherText(w, l); excuse != nil {
+		h.excuse(excuse)
 		return
 	}
 	for _, canary := range canaries {
@@ -79,12 +110,11 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 
 // promisesCanary reports whether the way by which a deploy has reached an application begins with one host.
 func (h *history) promisesCanary(d *deploy, l load) bool {
-	bySteps := d.isRollout() && l.node.mayRead(d.prefix)
-	if bySteps && d.stored && strings.Contains(lastLine(d.result), l.node.name) { // it has missed the steps
-		return l.waves != "" && strings.HasPrefix(d.steps, "1,")
-	}
-	if bySteps {
-		return strings.HasPrefix(d.steps, "1,")
+	switch {
+	case d.reachesBySteps(l.node):
+		return d.beginsWithOne()
+	case d.isRollout() && l.node.mayRead(d.prefix): // it has missed the steps
+		return l.waves != "" && d.beginsWithOne()
 	}
 	return l.waves != ""
 }
@@ -102,17 +132,41 @@ func (h *history) isLikeNoOther(a *app) bool {
 	return strings.Contains(a.text, "{self}") || len(those(h.apps(), func(other *app) bool { return other.program == a.program })) == 1
 }
 
-// passedOtherText reports whether another host of the same template ignores a word, and has passed a new text while the store had that word.
-func (h *history) passedOtherText(w *word, l load) bool {
-	after, replaced := w.deploy.before.with(w.deploy.change), h.replacedAt(w)
-	return l.isTemplate() && slices.ContainsFunc(h.apps(), func(a *app) bool {
-		if a.program != l.program || slices.Contains(a.wants(after).words(), w.String()) {
-			return false
-		}
-		return slices.ContainsFunc(h.book.all()[:l.index], func(r appRun) bool {
-			return r.app == a.String() && r.command == "restart" && r.passed() && w.deploy.began <= r.at && r.at < replaced
-		})
+// passedOtherText returns the limit that applies if a canary of a template has passed a new text without a word, although the same values
+// put that word into the text of a later host. It returns nil if none has.
+func (h *history) passedOtherText(w *word, l load) *limit {
+	canaries := those(h.apps(), func(a *app) bool {
+		loners := w.deploy.isRollout() && h.isLikeNoOther(a) && h.isLikeNoOther(l.app)
+		return a.isTemplate() && a.node != l.node && a.uses(w.path) && (a.program == l.program || loners)
 	})
+	for _, d := range h.deploys[slices.Index(h.deploys, w.deploy):] {
+		for _, a := range canaries {
+			if !l.showsWord(d.after(), w) || a.showsWord(d.after(), w) || !h.passedNewText(a, d.after(), w.deploy.began, l) {
+				continue
+			}
+			if maps.Equal(a.wants(w.deploy.before), a.wants(w.deploy.after())) {
+				return severalWrites
+			}
+			return otherText
+		}
+	}
+	return nil
+}
+
+// passedNewText reports whether all commands of a template have passed the text of some values for the first time, between a time and a load.
+func (h *history) passedNewText(a *app, values stock, from time.Duration, until load) bool {
+	text, last := a.wants(values).words(), "check"
+	switch {
+	case a.probe:
+		last = "probe"
+	case a.onChange:
+		last = "restart"
+	}
+	runs := h.book.all()[:until.index]
+	first := slices.IndexFunc(runs, func(r appRun) bool {
+		return r.app == a.String() && r.command == last && r.passed() && slices.Equal(r.words, text)
+	})
+	return first >= 0 && runs[first].at >= from
 }
 
 // replacedAt returns when the deploy began that has replaced a word in the store.
@@ -125,18 +179,22 @@ func (h *history) replacedAt(w *word) time.Duration {
 	return forever
 }
 
-// wasUnreachable reports whether two hosts could not ask each other, and the second one had a reason to stop waiting.
+// wasUnreachable reports whether a host in waves could not ask its canary, and has waited for five minutes or for the next write.
 func (h *history) wasUnreachable(w *word, canary, second load) bool {
 	lately := second.at - 15*time.Second // hosts take some time to connect again
 	separates := func(t *trouble) bool {
-		return t.kind == networkCut && t.touches(canary.node, lately, second.at) != t.touches(second.node, lately, second.at)
+		one, other := t.touches(canary.node, lately, second.at), t.touches(second.node, lately, second.at)
+		return (t.kind == networkCut && one != other) || (t.kind.stopsAgent() && (one || other))
 	}
-	if slices.ContainsFunc(h.begun, separates) {
-		return true
+	at := slices.IndexFunc(h.begun, separates)
+	knowsRepair := h.replacedAt(w) <= second.at && !h.troubled(second.node, h.replacedAt(w), h.replacedAt(w), networkCut.is)
+	if at < 0 || knowsRepair || w.deploy.reachesBySteps(second.node) {
+		return false
 	}
-	absent := h.troubled(canary.node, lately, second.at, troubleKind.isAbsence) || h.troubled(second.node, canary.at, canary.at, troubleKind.isAbsence)
-	rewritten := slices.ContainsFunc(h.deploys, func(d *deploy) bool { return w.deploy.began < d.began && d.began <= second.at })
-	return absent && second.at < h.replacedAt(w) && (rewritten || second.at-w.deploy.began >= 5*time.Minute)
+	rewritten := slices.ContainsFunc(h.deploys[slices.Index(h.deploys, w.deploy)+1:], func(d *deploy) bool {
+		return d.began <= second.at && slices.ContainsFunc(d.change.paths(), second.uses)
+	})
+	return rewritten || second.at-h.begun[at].from >= 5*time.Minute
 }
 
 // wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.

@@ -31,10 +31,8 @@ var troubleKinds = []troubleKind{hostOff, hostOff, hostReboots, agentRestart, ag
 // isMild reports whether a host still counts as healthy, so that a good change must succeed.
 func (k troubleKind) isMild() bool { return k == agentRestart || k == slowServices || k == localEdit }
 
-// isAbsence reports whether other hosts cannot reach the host.
-func (k troubleKind) isAbsence() bool {
-	return k == hostOff || k == hostReboots || k == agentRestart || k == networkCut
-}
+// stopsAgent reports whether the host's agent does not run.
+func (k troubleKind) stopsAgent() bool { return k == hostOff || k == hostReboots || k == agentRestart }
 
 // forever is the end of a trouble that lasts until the operator ends it.
 const forever = 24 * time.Hour
@@ -44,6 +42,7 @@ type trouble struct {
 	kind        troubleKind
 	nodes       []*node // for a cut, one of its sides
 	from, until time.Duration
+	edited      *app // by a local edit
 	luck        luck
 	end         func() // nil: it has not begun
 }
@@ -181,7 +180,8 @@ func (ts *troubles) begin(t *trouble) (end func()) {
 	case hostJoins:
 		ts.install(n)
 	case localEdit:
-		ts.edit(t.luck, oneOf(t.luck, n.apps...))
+		t.edited = oneOf(t.luck, n.apps...)
+		ts.edit(t.luck, t.edited)
 	}
 	return func() {}
 }
