@@ -17,6 +17,7 @@ type question struct {
 	shown    record.Version // by the store
 	visible  bool           // false: that is a delete
 	rollouts bool           // asks only the mirrors whose files take the steps of rollouts
+	staged   string         // with rollouts: the path of the rollout that stands for this one
 	plan     record.Version // that removes the path, which has no version of its own then
 }
 
@@ -41,7 +42,9 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 
 // progress returns how far the last of all mirrors is that hold a path.
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
-	files := s.services.files(q.PathVersion)
+	// A rollout leaves out a host whose service does not run. If it chose one whose service never comes, it would fail.
+	isAwaited := func() bool { return !q.rollouts || s.isReached(q.staged) }
+	files := s.services.files(q.PathVersion, isAwaited)
 	for _, one := range s.current().list {
 		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot(), rendered: one.template != nil}
 		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
@@ -249,15 +252,28 @@ func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress 
 	if s.o.Store.HasLeft(placed.Path) {
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
 	}
-	if target, ok := rollout.Target(placed.Path); ok {
+	staged := placed.Path
+	if target, ok := rollout.Target(staged); ok {
 		placed.Path = target
-		return s.progress(question{PathVersion: placed, shown: record.Version{HLC: math.MaxUint64}, visible: true, rollouts: true})
+		return s.progress(question{PathVersion: placed, shown: record.Version{HLC: math.MaxUint64}, visible: true, rollouts: true, staged: staged})
 	}
 	all := fleet.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
-		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true, plan: placed.Version}))
+		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true, staged: staged, plan: placed.Version}))
 	}
 	return all
+}
+
+// isReached reports whether the rollout to which a path belongs has named this host in a step.
+func (s *Set) isReached(path string) bool {
+	prefix, _, _ := record.CutRollout(path)
+	snap, err := s.o.Store.Snapshot()
+	if err != nil {
+		return false // the agent stops
+	}
+	defer snap.Close()
+	reached, err := snap.Get(rollout.ReachedPath(prefix), true)
+	return err == nil && rollout.Has(reached.Value, s.o.Store.Self().String())
 }
 
 // removedBy returns the paths that a plan removes; none if path is no plan.

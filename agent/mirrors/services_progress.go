@@ -56,15 +56,16 @@ func (one *service) file(p progress.PathVersion) fileState {
 	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 }
 
-// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault.
-func (s *services) files(p progress.PathVersion) (all []namedFile) {
+// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault. For a service
+// that may still report, that holds only if isAwaited says so.
+func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []namedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		f := one.file(p)
 		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
 		followerComes := behind && one.followsGroups() && s.isOfOwnGroup(p.Path)
-		if followerComes || (f.mirrored && one.mayStillReport()) {
+		if followerComes || (f.mirrored && one.mayStillReport() && isAwaited()) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
 		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot(), one.status.GetMode() == api.ModeTemplate})
