@@ -166,7 +166,7 @@ func (f *fileState) completeEarlier(a *apiv1.MirrorAnswer, r *apiv1.ReportMirror
 	switch {
 	case strings.HasPrefix(f.Fault, mirror.HeldBack):
 		f.Kind = progress.FaultHeld
-		if strings.Contains(f.Fault, " (step ") { // the files that it names are not for every host
+		if progress.ParseWait(f.Fault).Path != "" { // the files that it names are not for every host
 			f.Kind = progress.FaultStopped
 		}
 	case with.word() == mirror.StateFailing && f.FaultOf.IsZero():

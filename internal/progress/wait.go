@@ -15,19 +15,20 @@ import (
 //	[HOST] WORDS [(step STEP of STEPS, PATH [in a change of PATHS paths])]
 //	web1 is trying it (step 1 of 3, /web/a in a change of 2 paths)
 //
-// wait_texts.go has the longer texts that contain such a sentence.
+// The status of a mirror shows it after "a change waits for its turn: " or "held back: ". wait_texts.go reads such longer texts.
 
 // WaitKind says why a change waits. Its numbers are neither stored nor sent.
 type WaitKind uint8
 
-// The kinds of waits. "It" is the change. The deciding functions are in the package that follows their name.
+// The kinds of waits. In their sentences, "it" is the change. A host with waves takes a change in steps: first one host tries it, and more
+// follow once that one has stayed healthy.
 const (
-	// WaitOther is a sentence that is known only as text, such as one of another release. The reasons why an empty directory is not
-	// filled are also of this kind: see the callers of Stepper.holdFill in sync/mirror/internal/step.
+	// WaitOther is a sentence that is known only as text, such as one of another release. So are the causes after "the directory stays
+	// empty until the present values may go live", which the callers of Stepper.holdFill in sync/mirror/internal/step decide.
 	WaitOther WaitKind = iota
 
 	// WaitJustCome is "it has just come". Every change starts with this reason, until the other hosts have been asked about it.
-	// Turn.judge in sync/wave keeps it for the first second, and Turn.withoutNews while the host that it follows has no decision.
+	// Turn.judge in sync/wave keeps it for the first second, and Turn.withoutNews while another host is to decide for this one.
 	WaitJustCome
 
 	// WaitTrying is "HOST is trying it": the commands of that host have not ended. Decided by tally.verdict in sync/wave.
@@ -163,10 +164,10 @@ func (w Wait) Brief() string {
 	return text
 }
 
-// Headline returns Brief up to its first colon, such as "web1 stopped it".
+// Headline returns Brief up to the first colon after the host, such as "web1 stopped it".
 func (w Wait) Headline() string {
-	headline, _, _ := strings.Cut(w.Brief(), ": ")
-	return headline
+	rest, _, _ := strings.Cut(strings.TrimPrefix(w.Brief(), w.Host), ": ")
+	return w.Host + rest
 }
 
 // ParseWait is the reverse of Wait.String. It accepts any text, also one whose end was cut off on its way, and leaves out the output of a

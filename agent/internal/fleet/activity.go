@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -58,7 +57,7 @@ func (h *hostProgress) interest() int {
 
 // hasFailed reports whether the host has a fault of its own, and is not only held back. No other host has the output of its command.
 func (h *hostProgress) hasFailed() bool {
-	return h.last.Fault != "" && !strings.Contains(h.last.Fault, progress.HeldBack)
+	return h.last.Fault != "" && !progress.MentionsHeldBack(h.last.Fault)
 }
 
 // askWhyWaiting asks the hosts that are not done with a version that they have stored: why they wait, or what their failed command printed.

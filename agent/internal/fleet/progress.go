@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -203,10 +202,9 @@ func (h *hostProgress) unmirrored() bool {
 // a host in the policy passes.
 func withoutPaths(fault string, p *acl.Policy) string {
 	const why = "; syncagent status on that host shows why"
-	_, reason, _ := strings.Cut(fault, ": "+progress.HeldBack)
-	name, _, _ := strings.Cut(reason, " ")
-	if _, known := p.KeyOf(name); known {
-		return "held back by " + name + why
+	wait, _ := progress.ParseHeldBack(fault)
+	if _, known := p.KeyOf(wait.Host); known {
+		return progress.HeldBackBy + wait.Host + why
 	}
 	return "a mirror or a trigger there fails" + why
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -335,7 +334,7 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 func (q *Querier) followHeld(ctx context.Context, hosts []*hostProgress, want progress.Stage, done func() bool) {
 	const releaseTime = 2 * time.Second // a service reports to its agent every second
 	for end := time.Now().Add(releaseTime); !done() && time.Now().Before(end); {
-		held := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return !strings.Contains(h.last.Fault, progress.HeldBack) })
+		held := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return !progress.MentionsHeldBack(h.last.Fault) })
 		if len(held) == 0 || !pause.For(ctx, releaseTime/4) {
 			return
 		}

@@ -9,56 +9,55 @@ import (
 	"syncagent/internal/progress"
 )
 
-// When a host stops a change in its waves, every host behind it reports the same cause. Hosts send that only as text:
+// This file shows a stopped change once, instead of once for each host. When a host stops a change in its waves, every host behind it
+// reports the same cause:
 //
 //	mirror web: held back: web1 stopped it: CAUSE (step 1 of 3, /web/a)
 //
-// The functions of this file choose how it is shown, and never decide a result. A text that they do not know stays as it is.
+// These functions only choose what is shown, and never decide a result. A text that they do not know stays as it is.
 
 // Problem is one thing that is wrong with a host.
-type Problem struct{ Host, Text string }
-
-const stoppedIt = " stopped it"
+type Problem struct {
+	Host string // Host is the name of the host that reports the problem.
+	Text string // Text describes the problem in the words of that host.
+}
 
 // HeldBack reports whether the problem of a host is that it does not try a change. By is the host that has stopped the change; it is
 // empty if the text does not name one.
 func HeldBack(text string) (by string, held bool) {
-	if rest, hidden := strings.CutPrefix(text, "held back by "); hidden { // for a caller that may not see the cause
-		by, _, _ = strings.Cut(rest, ";")
-		return by, true
-	}
-	_, reason, held := strings.Cut(text, ": "+progress.HeldBack)
-	by, _, named := strings.Cut(reason, stoppedIt+": ")
-	if !named {
+	wait, held := progress.ParseHeldBack(text)
+	if wait.Kind != progress.WaitStopped {
 		return "", held
 	}
-	return by, true
+	return wait.Host, true
 }
 
-// CauseOnce shortens the problems of the hosts that are held back to who has stopped the change. The rest of their text joins the
-// problem of that host. If that is not listed, or says something else, the first of them keeps it.
+// CauseOnce shortens the problems of the hosts that are held back to the name of the host that has stopped the change. The step and the
+// path move to the problem of that host. If it is not listed, or reports another cause, the first host that is held back keeps its text.
 func CauseOnce(problems []Problem) {
-	said := map[string]bool{}
+	shown := map[string]bool{}
 	for i, p := range problems {
-		by, _ := HeldBack(p.Text)
-		head, rest, hasCause := strings.Cut(p.Text, by+stoppedIt+": ")
-		if by == "" || !hasCause {
+		wait, _ := progress.ParseHeldBack(p.Text)
+		head, detail, hasCause := strings.Cut(p.Text, wait.Brief())
+		if wait.Kind != progress.WaitStopped || wait.Host == "" || !hasCause {
 			continue
 		}
-		cause, _, _ := strings.Cut(rest, " (step ")
-		own := slices.IndexFunc(problems, func(o Problem) bool {
-			_, held := HeldBack(o.Text)
-			return o.Host == by && !held && strings.Contains(o.Text, cause)
-		})
-		if !said[by+rest] {
-			said[by+rest] = true
-			if own < 0 {
+		if sentence := wait.Brief() + detail; !shown[sentence] {
+			shown[sentence] = true
+			stopper := slices.IndexFunc(problems, func(other Problem) bool { return other.explains(wait) })
+			if stopper < 0 {
 				continue
 			}
-			problems[own].Text += strings.TrimPrefix(rest, cause)
+			problems[stopper].Text += detail
 		}
-		problems[i].Text = head + by + stoppedIt
+		problems[i].Text = head + wait.Headline()
 	}
+}
+
+// explains reports whether this is the problem of the host that has stopped a change, and says all that the wait says about the cause.
+func (p Problem) explains(wait progress.Wait) bool {
+	_, held := HeldBack(p.Text)
+	return p.Host == wait.Host && !held && wait.Lost == 0 && strings.Contains(p.Text, wait.Cause)
 }
 
 // NoteStops says which hosts have stopped changes, and counts the hosts that are held back by each.

@@ -16,7 +16,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 )
@@ -107,13 +106,11 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 	return strings.Join(parts, "; ")
 }
 
-// waveReason takes apart the reason of a host that waits for its wave. Hosts send it only as text.
-var waveReason = lazyregexp.New(`^` + progress.WaitsForTurn + `: (.*?) \((step \d+ of \d+), `)
-
 // work says what the wait is for, in up to two parts: a reason of a mirror's own, and the step of the waves with its host. Hosts
 // that were not named count too: one of them may be the canary.
 func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) (parts []string) {
-	var reason, step, waitsFor string
+	var reason string
+	var turn progress.Wait // of the first host that names its step
 	var busy []*apiv1.HostProgress
 	stuck := false // a host has a reason not to be busy, so further steps may follow
 	for _, h := range hosts {
@@ -124,22 +121,21 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest
 		default:
 			stuck = stuck || h.GetWaiting() != "" || h.GetError() != ""
 			reason = cmp.Or(reason, ownReason(h))
-			if m := waveReason.FindStringSubmatch(h.GetWaiting()); m != nil && step == "" {
-				waitsFor, _, _ = strings.Cut(m[1], ": ") // the cause of a stop is for the table at the end
-				step = m[2]
+			if wait, _ := progress.ParseWaitsForTurn(h.GetWaiting()); wait.Step > 0 && turn.Step == 0 {
+				turn = wait
 			}
 		}
 	}
 	if reason != "" {
 		parts = append(parts, reason)
 	}
-	l.inWaves = l.inWaves || step != ""
-	doing := cmp.Or(describeBusy(busy, question), unlessPassed(waitsFor, hosts))
+	l.inWaves = l.inWaves || turn.Step > 0
+	doing := cmp.Or(describeBusy(busy, question), unlessPassed(turn, hosts))
 	switch {
 	case doing == "":
 		return parts
-	case step != "":
-		doing = step + ": " + doing
+	case turn.Step > 0:
+		doing = fmt.Sprintf("step %d of %d: %s", turn.Step, turn.Steps, doing)
 	case l.inWaves && !stuck:
 		doing = "last step: " + doing
 	}
@@ -147,14 +143,13 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest
 }
 
 // unlessPassed returns what a waiting host says about the one before it, unless that one has passed: the reason is older than its answer.
-func unlessPassed(waitsFor string, hosts []*apiv1.HostProgress) string {
-	name, _, _ := strings.Cut(waitsFor, " ")
+func unlessPassed(wait progress.Wait, hosts []*apiv1.HostProgress) string {
 	for _, h := range hosts {
-		if h.GetName() == name && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED && h.GetError() == "" {
-			return name + " has passed"
+		if wait.Host != "" && h.GetName() == wait.Host && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED && h.GetError() == "" {
+			return wait.Host + " has passed"
 		}
 	}
-	return waitsFor
+	return wait.Headline() // the cause of a stop is for the table at the end
 }
 
 // describeBusy names the host that has got furthest, and counts the others that do the same.
@@ -179,7 +174,8 @@ func describeBusy(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) stri
 
 // ownReason names a host and says why it waits, unless that is its wave; otherwise it is empty.
 func ownReason(h *apiv1.HostProgress) string {
-	if h.GetWaiting() == "" || strings.HasPrefix(h.GetWaiting(), progress.WaitsForTurn) {
+	_, forTurn := progress.ParseWaitsForTurn(h.GetWaiting())
+	if h.GetWaiting() == "" || forTurn {
 		return ""
 	}
 	return h.GetName() + ": " + h.GetWaiting()
