@@ -1,0 +1,49 @@
+package mirrors
+
+import (
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/internal/progress"
+	"syncagent/p2p"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+func TestGateLogsEachReasonOfAWaitOnce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		dir := t.TempDir()
+		o := Options{
+			Store:   staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir)),
+			Log:     slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+			CatchUp: NewCatchUp(),
+			Peers:   func() []p2p.PeerStatus { return nil },
+			Paused:  func() bool { return true },
+		}
+		g := newWaves(o, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}})
+		g.ctx = t.Context()
+		lookThrice := func() {
+			for range 3 {
+				_, looked := g.decide([]mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}})
+				<-looked
+				time.Sleep(2 * time.Second)
+			}
+		}
+		lookThrice()
+		close(o.CatchUp.done)
+		lookThrice()
+		for _, kind := range []progress.WaitKind{progress.WaitStarting, progress.WaitPaused} {
+			if n := strings.Count(log.String(), kind.String()); n != 1 {
+				t.Errorf("%q is logged %d times:\n%s", kind, n, &log)
+			}
+		}
+	})
+}
