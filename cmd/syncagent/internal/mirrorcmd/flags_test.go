@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 )
@@ -28,6 +30,23 @@ func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
 				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, config.FlagName(key), key)
 			}
 		}
+	}
+}
+
+// cli.GroupFlags skips a name that a command lacks. So a forgotten or misspelt name only shows as a flag without a group.
+func TestEveryFlagOfAMirrorHasAGroup(t *testing.T) {
+	t.Parallel()
+	root := mirrorProgram.Root()
+	for command, ungrouped := range map[string][]string{ // these choose what the command does, and come first in its help
+		"mirror": {"once", "dry-run", "service"},
+		"render": {"dry-run", "reveal", "follow", "from-config", "service"},
+	} {
+		cmd, _, _ := root.Find([]string{command})
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+			if !flag.Hidden && flag.Annotations["group"] == nil && !slices.Contains(ungrouped, flag.Name) {
+				t.Errorf("the help of syncagent %s has --%s in no group: add %[2]q to a call of cli.GroupFlags in flags.go", command, flag.Name)
+			}
+		})
 	}
 }
 
