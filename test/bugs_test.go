@@ -189,10 +189,10 @@ var bugs = []bug{
 	}},
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
 	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},
-	{"lock-forgotten", by("agent/mirrors", "TestG17_HolderKeepsItsLockAndItsGrantOverARestart"), []edit{
-		{`var saved map[string][]lockUse`, `if BUG { return }; SAME`},
+	{"lock-forgotten", by("agent/internal/hostlock", "TestG17_HolderKeepsItsLockAndItsGrantOverARestart"), []edit{
+		{`var saved map[string][]userRecord`, `if BUG { return nil }; SAME`},
 	}},
 	{"lock-unmet", by("cmd/syncagent/internal/lives", "TestG17_HostsThatRegisterTogetherExcludeEachOther"), []edit{
-		{`r.unmet = r.meet(ctx, v.path)`, skipped},
+		{`r.unmet = r.meet(ctx, stored.ownPath, version)`, skipped},
 	}},
 }

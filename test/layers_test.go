@@ -52,7 +52,7 @@ var below = map[string][]string{
 	"agent/internal/fake":    {"agent/internal/fleet", "agent/internal/kv", "agent/api", "acl", "crdtstore", "crdtstore/record", "p2p"},
 	"agent/keys":             {"agent/api", "crdtstore/record", "configs/usertext"},
 	"agent/index":            {"agent/api", "crdtstore", "acl", "crdtstore/record"},
-	"agent/mirrors":          {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/kv", "agent/internal/renewal", "agent/internal/source", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
+	"agent/mirrors":          {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/hostlock", "agent/internal/kv", "agent/internal/renewal", "agent/internal/source", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
 	"agent/rollout":          {"acl", "agent/api", "agent/client", "crdtstore/record", "sync/wave"},
 	"agent/staging":          {"acl", "agent/rollout", "agent/internal/kv", "agent/internal/renewal", "crdtstore", "crdtstore/record"},
 	"agent/internal/renewal": {"crdtstore", "crdtstore/record"},
@@ -93,6 +93,9 @@ var below = map[string][]string{
 	"test/wire":              {},
 	"test/process":           {"agent/api", "agent/client"},
 	"test":                   {"test", "test/member", "test/wire", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/mirrors", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
+
+	// The restart locks of a host.
+	"agent/internal/hostlock": {"acl", "agent/api", "agent/internal/kv", "crdtstore", "crdtstore/record"},
 
 	// The parts of the mirror.
 	"sync/mirror/internal/layout":    {},

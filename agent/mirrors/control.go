@@ -24,7 +24,7 @@ import (
 func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	for _, m := range s.states() {
 		if m.status.GetRestartLock() != "" {
-			s.waves.locks.addNote(m.status)
+			s.addLockNote(m.status)
 		}
 		list, triggers = append(list, m.status), append(triggers, m.triggers...)
 	}

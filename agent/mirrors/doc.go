@@ -67,8 +67,11 @@
 //
 // # Restart locks
 //
-//	lock_user.go  gets the lock for one mirror, in its process; lock_gate.go has a change wait for it with its old files
-//	locks*.go     take the lock for the host, in the agent, and lend it to those users
+// Package hostlock takes the locks for the host, and lends them to its mirrors. Its comment says which function decides a wait.
+//
+//	lock_host.go  connects it with the Set, in the agent
+//	lock_user.go  connects it with one mirror, in the process of that mirror
+//	lock_gate.go  has a change wait for the lock with its old files
 //
 // # Waves
 //

@@ -8,6 +8,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/internal/hostlock"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
@@ -75,12 +76,13 @@ func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
 var waitsForLock = progress.WaitLock.String()
 
 // lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
-func lockOf(mc *config.MirrorConfig, s Setup) (lock restartlock.User, own *lockUser, err error) {
+// The function reports whether a change of some paths runs a command.
+func lockOf(mc *config.MirrorConfig, s Setup, runsCommand func(paths []string) bool) (lock restartlock.User, own *hostlock.User, err error) {
 	if mc.RestartLock == "" {
 		return s.Lock, nil, nil
 	}
 	prefix, err := record.CleanPrefix(mc.RestartLock)
-	own = newLockUser(prefix)
+	own = hostlock.NewUser(prefix, runsCommand)
 	return own, own, err
 }
 
@@ -104,7 +106,7 @@ func (one *Mirror) lockWait() string {
 	_, failure := one.CheckWait()
 	why := one.lock.Wait()
 	switch {
-	case failure != nil && !one.ownLock.isRefused(): // each attempt of the check asks for the lock for a moment
+	case failure != nil && !one.ownLock.IsRefused(): // each attempt of the check asks for the lock for a moment
 		return "its check fails (" + failure.Error() + "), so its command waits without the restart lock; to run it anyway" + confirm
 	case why == "":
 		return ""
@@ -160,14 +162,15 @@ func (g *waveGate) lockState() lockState {
 // A host that holds the lock and fails goes first: a canary that comes before it would wait for the lock, and the repair for that
 // canary. And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
 func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict {
-	if v.Take || time.Since(g.asked.since) < firstAfter {
+	hasNoLock := lock.prefix == "" && !lock.anyLock && !g.LockOnly
+	if hasNoLock || v.Take || time.Since(g.asked.since) < firstAfter {
 		return v
 	}
-	repairs := !v.Held && g.locks.holdsAndFails(lock)
+	repairs := !v.Held && g.locks.HoldsAndFails(lock.prefix, lock.anyLock)
 	if repairs || (g.LockOnly && !v.Obstacle.Refused) {
 		return wave.Verdict{Take: true, Step: max(v.Step, 1), Hosts: v.Hosts}
 	}
-	g.locks.watch(lock.prefix)
+	g.locks.Watch(lock.prefix, heldLook)
 	return v
 }
 
@@ -201,7 +204,8 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 			continue
 		}
 		path, concerned := s.firstBelow(m.status.GetPrefix(), paths, mayRead)
-		if concerned && s.waves.locks.holdsAndFails(m.lockState()) {
+		lock := m.lockState()
+		if concerned && s.waves.locks.HoldsAndFails(lock.prefix, lock.anyLock) {
 			answer.Activity.FailingHolder = true
 		}
 		if why := restartlock.Narrow(m.status.GetLockWait(), mayRead); concerned && why != "" {

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/hostlock"
 	"syncagent/agent/internal/source"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
@@ -50,7 +51,7 @@ type Mirror struct {
 	search      stall.Probe[searchResult]
 
 	lock     restartlock.User // nil: its commands wait for no restart lock
-	ownLock  *lockUser        // the same if that is the lock of its settings
+	ownLock  *hostlock.User   // the same if that is the lock of its settings
 	lockOnly bool             // it has no waves besides those that its lock needs
 	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
@@ -167,11 +168,11 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	if err != nil {
 		return nil, o, err
 	}
-	lock, ownLock, err := lockOf(mc, s)
+	var one *Mirror
+	lock, ownLock, err := lockOf(mc, s, func(paths []string) bool { return one.runsCommandFor(paths) })
 	if err != nil {
 		return nil, o, err
 	}
-	var one *Mirror
 	if lock != nil {
 		o.MayRun, commands.MayRun = lock.MayRun, func() bool { return one.MayRun() }
 	}
@@ -185,7 +186,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Await, o.Running = one.await, one.running
 	one.lock, one.ownLock, one.lockOnly = lock, ownLock, ownLock != nil && len(mc.Waves) == 0
 	if ownLock != nil {
-		ownLock.matters, o.Grant = one.runsCommandFor, ownLock.Grant
+		o.Grant = ownLock.Grant
 	}
 	if one.lockOnly { // as without waves, a new directory gets the state of the store
 		o.Running = nil

@@ -28,7 +28,7 @@ func (s *Set) ForFleet() fleet.MirrorCalls {
 
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
-	if !s.waves.locks.vouchesFor(placed.Path, shown) {
+	if !s.waves.locks.VouchesFor(placed.Path, shown) {
 		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: "it has yet to write the value of its restart lock"}
 	}
 	if s.awaitsName(placed.Path) {

@@ -93,7 +93,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
-	s.waves.locks.open(filepath.Join(c.DataDir, "locks.json"))
+	s.waves.locks = s.openLocks(filepath.Join(c.DataDir, "locks.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
 	s.pauses = openPauses(filepath.Join(c.DataDir, "pauses.json"), o.Log)
@@ -104,7 +104,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
-	s.services.taken, s.services.changed = s.titles, s.waves.locks.look
+	s.services.taken, s.services.changed = s.titles, s.waves.locks.MirrorsChanged
 	s.now, err = s.build(c)
 	if err == nil {
 		s.sharePrefixes()
@@ -202,7 +202,7 @@ func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
-	all.Go(func() error { s.waves.locks.run(ctx, s.lockedMirrors); return nil })
+	all.Go(func() error { s.waves.locks.Run(ctx); return nil })
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
@@ -236,7 +236,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 			s.next = nil
 		}
 		s.mu.Unlock()
-		s.waves.locks.look.Notify()
+		s.waves.locks.MirrorsChanged.Notify()
 		r.start(ctx, g)
 	}
 	return all.Wait()

@@ -101,7 +101,7 @@ func (one *Mirror) state() state {
 	s.status.ProbeFails = status.ProbeFails != ""
 	s.status.LockWait = one.lockWait()
 	if one.ownLock != nil {
-		s.status.RestartLock = one.ownLock.prefix
+		s.status.RestartLock = one.ownLock.Prefix()
 	}
 	s.last, s.unsettled = one.Verdicts()
 	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
@@ -129,7 +129,7 @@ func (s *state) addGate(g *waveGate) {
 	if g != nil && s.gone.IsZero() {
 		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
 		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
-			s.gate.rounds = max(s.gate.rounds, len(g.locks.othersOf(lock))+1)
+			s.gate.rounds = max(s.gate.rounds, len(g.locks.Others(lock))+1)
 		}
 		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/agent/internal/hostlock"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
@@ -63,14 +64,14 @@ import (
 // runs in another process. It is safe for concurrent use.
 type waveGate struct {
 	// newGate sets these fields, and they never change. All gates of the host share the first four.
-	*waveNetwork              // carries questions to other hosts
-	memory       *waveMemory  // has what the gate must still know after a restart
-	claims       *claims      // has the claims of all gates of the host
-	locks        *locks       // are the restart locks of the host
-	waveSettings              // are the mirror's settings, such as its steps
-	dir          string       // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
-	aside        *waveGate    // is the mirror's second gate; nil in that gate itself
-	wake         pause.Signal // makes run call decide again; both gates of a mirror share it
+	*waveNetwork                 // carries questions to other hosts
+	memory       *waveMemory     // has what the gate must still know after a restart
+	claims       *claims         // has the claims of all gates of the host
+	locks        *hostlock.Locks // are the restart locks of the host
+	waveSettings                 // are the mirror's settings, such as its steps
+	dir          string          // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
+	aside        *waveGate       // is the mirror's second gate; nil in that gate itself
+	wake         pause.Signal    // makes run call decide again; both gates of a mirror share it
 
 	// Only the running look uses these fields, so they need no mutex.
 	lookState             // lasts as long as the gate

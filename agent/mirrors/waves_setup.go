@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"syncagent/agent/internal/hostlock"
 	"syncagent/internal/pause"
 	"syncagent/sync/wave"
 )
@@ -56,15 +57,15 @@ type waves struct {
 	memory *waveMemory
 	// claims lists the writes that each gate keeps back, so that no mirror applies its part of a write without the others.
 	claims *claims
-	// locks are the restart locks of the host.
-	locks *locks
+	// locks are the restart locks of the host. NewSet sets them.
+	locks *hostlock.Locks
 }
 
 // newWaves returns the shared parts, and restores the memory from a file.
 func newWaves(o Options, file string) *waves {
 	memory := openWaveMemory(file, o.Log)
 	network := &waveNetwork{Options: o}
-	return &waves{waveNetwork: network, memory: memory, claims: restoreClaims(memory), locks: newLocks(network)}
+	return &waves{waveNetwork: network, memory: memory, claims: restoreClaims(memory)}
 }
 
 // asideSuffix is appended to the directory of a mirror to name its second gate. No directory has a zero byte, so the name is unique.

@@ -1,0 +1,32 @@
+// Package hostlock takes restart locks for a host, and lends them to the mirrors of that host (G17). A restart lock lets only one host
+// of a cluster run a mirror's commands at a time. Package restartlock has the protocol between hosts; this package does its I/O.
+//
+// A user of a lock is a mirror or template, or the trial of a new services file. While one user has the lock, the other users of the
+// host get it at once. The host gives it back when all are done. Nothing expires, because a silent host may be restarting.
+//
+// # The path of a request
+//
+//  1. User runs in the process of a mirror. It sends the agent a LockRequest when the mirror needs the lock (user*.go).
+//  2. In the agent, Locks.Serve notes the request in the ledger, which records who has or wants each lock (ledger*.go, lock.go).
+//  3. One goroutine for each lock runs rounds (round*.go). A round reads the values of all hosts from the store (read.go), asks these
+//     hosts (ask.go), calls restartlock.Decide, writes the value of this host (write.go), and puts the result into the ledger.
+//  4. Once the host has the lock, Serve writes the user to locks.json, and only then grants the lock. So a crash keeps the lock.
+//  5. User says that its mirror is done, and the next round writes that this host is idle.
+//
+// # Which function decides a wait
+//
+// A line of `syncagent status` has one of these forms. Package restartlock writes the first three.
+//
+//	HOST blocks the restart lock ...            restartlock.Decide, called by rounds.decide. If no mirror wants the lock yet: rounds.forecast.
+//	                                            Until a host has met the others: rounds.meet
+//	this host asks for the restart lock ...     User.Wait, while the agent has named no reason
+//	this host cannot take the restart lock ...  the function that has the rest of the line: rounds.run, rounds.round, rounds.whyDenied,
+//	                                            ledger.answer or User.noteAnswer
+//	this host has held the restart lock ...     ledger.Note
+//	it has run without the restart lock ...     ledger.Note
+//
+// # Mutexes
+//
+// The ledger, the writer and each User have one mutex, which only their own methods take. The writer calls the ledger with its mutex
+// locked, and never the other way round. The rounds have none.
+package hostlock

@@ -1,0 +1,73 @@
+package hostlock
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+const (
+	testLock = "/locks/db"
+	testDir  = "/etc/db"
+)
+
+// startLedger returns the ledger of an agent that starts with a file, once its first round has ended.
+func startLedger(file string) *ledger {
+	b := Open(Options{File: file, Log: slog.New(slog.DiscardHandler)}).ledger
+	b.follow([]Mirror{{Dir: testDir, Lock: testLock}})
+	b.noteRound(testLock, roundResult{})
+	return b
+}
+
+// take is a round in which the host gets the lock.
+func (b *ledger) take() { b.noteRound(testLock, roundResult{asked: true, took: true}) }
+
+// want is a request of the mirror for the lock.
+func (b *ledger) want(t *testing.T) *apiv1.LockAnswer {
+	t.Helper()
+	answer, _, err := b.answer(testLock, &apiv1.LockRequest{Dir: testDir, Need: apiv1.LockRequest_NEED_WANT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer
+}
+
+func TestG17_HolderKeepsItsLockAndItsGrantOverARestart(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "locks.json")
+	before := startLedger(file)
+	before.take()
+	first := before.want(t)
+
+	after := startLedger(file)
+	if own, _, _ := after.needs(testLock); !own.Holds {
+		t.Error("the agent gives the lock back before the mirror has asked")
+	}
+	if again := after.want(t); !again.GetGranted() || again.GetGrant() == "" || again.GetGrant() != first.GetGrant() {
+		t.Errorf("got %v after the restart, and %v before it", again, first)
+	}
+
+	after.noteLost(testLock)
+	after.take()
+	if next := after.want(t); !next.GetGranted() || next.GetGrant() == first.GetGrant() {
+		t.Errorf("got %v after the lock was lost, and %v before", next, first)
+	}
+}
+
+func TestG17_LockThatCannotBeRecordedIsNotGranted(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "missing")
+	b := startLedger(filepath.Join(dir, "locks.json"))
+	b.take()
+	if answer := b.want(t); answer.GetGranted() || !strings.Contains(answer.GetWhy(), "cannot record the lock") {
+		t.Errorf("got %v without the file", answer)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if answer := b.want(t); !answer.GetGranted() {
+		t.Errorf("got %v although the file can be written again", answer)
+	}
+}

@@ -1,0 +1,118 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/hostlock"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
+	"syncagent/p2p"
+)
+
+// This file gives package hostlock, which takes the restart locks of this host, what it needs from the agent: the store, the network, the
+// alarms and the list of mirrors. It also passes the notes of the locks to the status, and `syncagent leave` to the locks.
+
+// openLocks returns the restart locks of the host, as a file has recorded them.
+func (s *Set) openLocks(file string) *hostlock.Locks {
+	return hostlock.Open(hostlock.Options{
+		File:    file,
+		Store:   lockStore{s.o.Store},
+		Network: lockNetwork{s.waves.waveNetwork},
+		Mirrors: s.lockedMirrors,
+		Log:     s.o.Log,
+		AwaitCatchUp: func(ctx context.Context) bool {
+			select {
+			case <-s.o.CatchUp.done:
+				return true
+			case <-ctx.Done():
+				return false
+			}
+		},
+		SetDenied: func(messages map[string]string) { s.o.Alarms.Replace(alarmcode.LockDenied, messages) },
+	})
+}
+
+// lockedMirrors returns the mirrors of the configuration that have a lock, and all services. It must stay cheap, since it is called every
+// second, even on hosts without a lock.
+func (s *Set) lockedMirrors() (all []hostlock.Mirror) {
+	for _, one := range s.current().list {
+		if one.ownLock != nil {
+			all = append(all, hostlock.Mirror{Dir: one.Status().Dir, Journal: one.Identity().Journal, Lock: one.ownLock.Prefix()})
+		}
+	}
+	s.services.mu.Lock()
+	defer s.services.mu.Unlock()
+	for _, one := range s.services.list {
+		if !one.removed {
+			all = append(all, hostlock.Mirror{Dir: one.Dir, Journal: one.Journal, Lock: one.Lock})
+		}
+	}
+	return all
+}
+
+// addLockNote adds a note to the status of a mirror if it keeps other hosts from its lock, or if another host blocks that lock.
+func (s *Set) addLockNote(m *apiv1.Mirror) {
+	if note := s.waves.locks.Note(m); note != "" {
+		m.Notes = append(slices.Clip(m.GetNotes()), note)
+	}
+}
+
+// leaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
+func (s *Set) leaveLocks(ctx context.Context) (stay func(), err error) {
+	return s.waves.locks.Leave(ctx)
+}
+
+// lockStore is the agent's store as a hostlock.Store.
+type lockStore struct{ staging.Store }
+
+// Snapshot returns a state of the store as it is, without the changes of rollouts.
+func (s lockStore) Snapshot() (hostlock.Snapshot, error) {
+	snap, err := s.Store.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return snap, nil
+}
+
+// VersionAt returns the version that a path shows. It is zero if there is none, or if the agent stops.
+func (s lockStore) VersionAt(path string) record.Version {
+	stored, _ := storedAt(s.Store, []string{path})
+	return stored[path].version
+}
+
+// lockNetwork is the network of the waves as a hostlock.Network.
+type lockNetwork struct{ network *waveNetwork }
+
+// Ask puts the question of --wait to a host, and gives it as much time as the waves do.
+func (n lockNetwork) Ask(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (progress.Progress, error) {
+	ctx, cancel := n.network.forQuestion(ctx, host)
+	defer cancel()
+	return n.network.Follow(ctx, host, of, progress.StageNone)
+}
+
+// Connected returns the hosts to which this one has a connection.
+func (n lockNetwork) Connected() (hosts []record.PublicKey) {
+	for _, p := range n.network.Peers() {
+		if p.Connected {
+			hosts = append(hosts, p.Peer)
+		}
+	}
+	return hosts
+}
+
+// LastHeard relies on this: the node that an agent passes as Options.Hearing knows when it has last heard from each host.
+var _ fleet.Absences = (*p2p.Node)(nil)
+
+// LastHeard returns when this host last heard from another one, or zero if that is not known.
+func (n lockNetwork) LastHeard(host record.PublicKey) time.Time {
+	if absences, ok := n.network.Hearing.(fleet.Absences); ok {
+		return absences.LastHeard()[host]
+	}
+	return time.Time{}
+}
