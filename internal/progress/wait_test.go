@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// released has the sentences of release 0.8.0, byte for byte. Other hosts read them, so none may change.
+// released has the sentences of release 0.8.0, byte for byte, and that of WaitService, which came later.
+// Other hosts read them, so none may change.
 var released = map[string]Wait{
 	"it has just come":                   {Kind: WaitJustCome},
 	"web1 is trying it":                  {Kind: WaitTrying, Host: "web1"},
