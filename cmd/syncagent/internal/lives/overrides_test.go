@@ -89,14 +89,20 @@ func TestG13_ChangeThatAltersNoTextCostsNoHoldForEachHost(t *testing.T) {
 	})
 }
 
+// With waves, a mirror also tracks the paths that only its last good text reads, and must not expect them in the new one.
 func TestG13_RolloutEndsIfATemplateDropsAChangedValue(t *testing.T) {
-	withOverrides(t, 2, 2, "rollback: true,", func(f *mixedFleet) {
-		dir := f.t.TempDir()
-		must(f.t, os.MkdirAll(filepath.Join(dir, "hosts/web1"), 0o755))
-		must(f.t, os.WriteFile(filepath.Join(dir, "hosts/web1/own"), []byte("good new"), 0o644))
-		must(f.t, os.WriteFile(filepath.Join(dir, "app"), []byte("good alone\n"), 0o644))
-		f.depot.run("rollout", "start", "/config", "--from", dir, "--steps", "1,all", "--step-timeout", "1m")
-	})
+	t.Parallel()
+	for _, settings := range []string{"rollback: true,", "waves: [1, all], rollback: true,"} {
+		t.Run(settings, func(t *testing.T) {
+			withOverrides(t, 2, 2, settings, func(f *mixedFleet) {
+				dir := f.t.TempDir()
+				must(f.t, os.MkdirAll(filepath.Join(dir, "hosts/web1"), 0o755))
+				must(f.t, os.WriteFile(filepath.Join(dir, "hosts/web1/own"), []byte("good new"), 0o644))
+				must(f.t, os.WriteFile(filepath.Join(dir, "app"), []byte("good alone\n"), 0o644))
+				f.depot.run("rollout", "start", "/config", "--from", dir, "--steps", "1,all", "--step-timeout", "1m")
+			})
+		})
+	}
 }
 
 // The web servers have the site and the certificate, the balancer only the certificate.
