@@ -187,7 +187,12 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	if err != nil {
 		return own, err
 	}
-	other, refuser, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
+	// A mirror with a path of the change has already answered, and may have these parts too. Asked about them alone, it would repeat
+	// a refusal although the change has the repair.
+	hasAnswered := func(m state) bool {
+		return !slices.ContainsFunc(others, func(other state) bool { return other.gate.dir == m.gate.dir })
+	}
+	other, refuser, err := s.weigh(inquiry{change: parts, aside: true}, slices.DeleteFunc(s.alike(steps, pathVersions(parts)), hasAnswered))
 	if refuser != nil {
 		s.waves.memory.noteRefusedParts(refuser, change)
 	}

@@ -2,7 +2,9 @@ package lives
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +43,25 @@ func TestRepairOfAValueThatOnlyTheRefusedTextReads(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The balancer has the certificate in two mirrors, and the larger one refuses the site. The web server writes the repair, so it asks
+// the balancer before that has seen it.
+func TestG14_WaitForARepairSucceedsBesideOverlappingMirrors(t *testing.T) {
+	lb := alike("lb", 1, keeper{part: "web"}, keeper{part: "web/cert"})
+	web := alike("web", 1, keeper{part: "web", more: "exclude: ['cert/**'], "})
+	withMixedFleet(t, slices.Concat(lb, web), "web web/cert", func(f *mixedFleet) {
+		for round := range 3 {
+			f.members["web1"].stop() // so that the balancer goes first
+			dir := f.release("web", "")
+			must(f.t, os.WriteFile(filepath.Join(dir, "web/other"), fmt.Append(nil, round), 0o644))
+			f.depot.run("import", dir, "/config")
+			f.loaded()
+			f.members["web1"].start()
+			time.Sleep(20 * time.Second)
+			f.members["web1"].run("put", "/config/web/conf", fmt.Sprintln("good", round), "--wait", "all", "--for", "triggered", "--timeout", "1m")
+		}
+	})
 }
 
 func TestRolloutEndsIfAValueThatItRemovesHasExpired(t *testing.T) {
