@@ -13,6 +13,8 @@
 //  4. Once the host has the lock, Serve writes the user to locks.json, and only then grants the lock. So a crash keeps the lock.
 //  5. User says that its mirror is done, and the next round writes that this host is idle.
 //
+// states.go names the states of a lock and of its users, and lists their transitions.
+//
 // # Which function decides a wait
 //
 // A line of `syncagent status` has one of these forms. Package restartlock writes the first three.

@@ -14,6 +14,34 @@ import (
 // the users whose application may be down. A lock without such users is listed too, so that the host still deletes its value from the
 // store if the lock's mirror is removed while the agent is off.
 
+// savedUser is a user in the file. Its fields are those of userRecord, with the state written as Holds or Forced.
+type savedUser struct {
+	Dir     string `json:"dir"`
+	Journal string `json:"journal,omitempty"`
+	Trial   bool   `json:"trial,omitempty"`
+	Holds   bool   `json:"holds,omitempty"`
+	Forced  bool   `json:"forced,omitempty"`
+	Skips   bool   `json:"skips,omitempty"`
+	Grant   string `json:"grant,omitempty"`
+}
+
+// saved returns what the file keeps of a user.
+func (u *userRecord) saved() savedUser {
+	return savedUser{Dir: u.dir, Journal: u.journal, Trial: u.trial, Holds: u.holds(), Forced: u.isForced(), Skips: u.skipsForAll, Grant: u.grant}
+}
+
+// restored returns the user after a restart of the agent. It counts as just seen, so that it has time to send its next request.
+func (s savedUser) restored() *userRecord {
+	u := &userRecord{dir: s.Dir, journal: s.Journal, trial: s.Trial, skipsForAll: s.Skips, grant: s.Grant, seen: time.Now()}
+	switch {
+	case s.Holds:
+		u.state = userHolds
+	case s.Forced:
+		u.state = userForced
+	}
+	return u
+}
+
 // load fills a new ledger from its file, which may be missing. After an error, the ledger has the part that could be read.
 func (b *ledger) load() error {
 	text, err := os.ReadFile(b.file)
@@ -23,7 +51,7 @@ func (b *ledger) load() error {
 	if err != nil {
 		return err
 	}
-	var saved map[string][]userRecord
+	var saved map[string][]savedUser
 	err = json.Unmarshal(text, &saved)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -31,8 +59,7 @@ func (b *ledger) load() error {
 		l := b.lockAt(prefix)
 		l.mirrored = true // until follow has seen the mirrors
 		for _, u := range users {
-			u.seen = time.Now()
-			l.users = append(l.users, &u)
+			l.users = append(l.users, u.restored())
 		}
 		l.held = l.anyUser((*userRecord).holds)
 	}
@@ -45,12 +72,12 @@ func (b *ledger) save() error {
 	if !b.unsaved {
 		return nil
 	}
-	saved := map[string][]userRecord{}
+	saved := map[string][]savedUser{}
 	for prefix, l := range b.byPrefix {
-		saved[prefix] = []userRecord{}
+		saved[prefix] = []savedUser{}
 		for _, u := range l.users {
 			if u.mayBeDown() {
-				saved[prefix] = append(saved[prefix], *u)
+				saved[prefix] = append(saved[prefix], u.saved())
 			}
 		}
 	}

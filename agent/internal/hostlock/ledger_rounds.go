@@ -68,7 +68,7 @@ type roundResult struct {
 // noteRound records the result of a complete round.
 func (b *ledger) noteRound(prefix string, r roundResult) {
 	b.update(prefix, func(l *lock) {
-		l.known, l.denied = true, false
+		l.apply(roundCompleted)
 		l.version, l.since, l.others = r.version, r.version.HLC.Time(), r.others
 		l.why, l.blockedByOther = r.blocker.Explain(prefix), r.blocker.Lasts()
 		if r.asked {
@@ -92,7 +92,10 @@ func (b *ledger) noteHindered(prefix, cause, detail string) {
 
 // noteDenied records that the policy does not let this host take part in a lock.
 func (b *ledger) noteDenied(prefix, why string) {
-	b.update(prefix, func(l *lock) { l.denied, l.why = true, why })
+	b.update(prefix, func(l *lock) {
+		l.apply(rightsMissing)
+		l.why = why
+	})
 }
 
 // noteLost gives up a lock whose value somebody has removed, since another host may have taken it. The applications of its users may
@@ -100,7 +103,8 @@ func (b *ledger) noteDenied(prefix, why string) {
 func (b *ledger) noteLost(prefix string) {
 	b.update(prefix, func(l *lock) {
 		for _, u := range l.users {
-			u.Holds, u.Forced, u.Grant = false, u.mayBeDown(), ""
+			u.apply(lockLost)
+			u.grant = ""
 		}
 		l.held = false
 		b.unsaved = true
@@ -118,7 +122,7 @@ func (b *ledger) update(prefix string, change func(*lock)) {
 	if l.why != before.why {
 		b.log.Debug("the reason of a wait for a restart lock has changed", "lock", prefix, "reason", l.why)
 	}
-	if l.known != before.known || l.denied != before.denied || l.held != before.held || l.why != before.why {
+	if l.state != before.state || l.held != before.held || l.why != before.why {
 		close(b.changed)
 		b.changed = make(chan struct{})
 	}

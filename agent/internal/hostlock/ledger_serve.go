@@ -73,31 +73,31 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswe
 	before := *u
 	u.wants = r.GetNeed() == apiv1.LockRequest_NEED_WANT
 	skips := r.GetNeed() == apiv1.LockRequest_NEED_SKIP
-	u.Skips = u.Skips || (skips && u.Trial)
-	canLend := l.held && l.known && !l.denied && b.leaving == 0
-	trialSkips := l.anyUser(func(u *userRecord) bool { return u.Skips })
+	u.skipsForAll = u.skipsForAll || (skips && u.trial)
+	canLend := l.held && l.state == lockReady && b.leaving == 0
+	trialSkips := l.anyUser(func(u *userRecord) bool { return u.skipsForAll })
 	switch {
 	case canLend && (u.wants || skips || u.isForced()):
-		u.Holds, u.Forced = true, false
+		u.apply(lockLent)
 	case skips, trialSkips && u.wants:
-		u.Forced = !u.Holds
+		u.apply(lockSkipped)
 	}
 	granted := (canLend && u.holds()) || (trialSkips && u.mayBeDown())
-	if granted && u.Grant == "" {
-		u.Grant = rand.Text()
+	if granted && u.grant == "" {
+		u.grant = rand.Text()
 	}
 	if *u != before {
-		b.unsaved = b.unsaved || u.Holds != before.Holds || u.Forced != before.Forced || u.Skips != before.Skips || u.Grant != before.Grant
+		b.unsaved = b.unsaved || u.saved() != before.saved()
 		l.wake.Notify()
 	}
 	u.fails, u.seen = r.GetFails(), time.Now()
-	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.Grant}
+	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.grant}
 	if !granted {
 		answer.Why, answer.Blocked = l.why, l.blockedByOther
 	}
 	err = b.save()
 	if err != nil && !before.mayBeDown() { // the file lacks this user, so a crash would give the lock back while its command runs
-		u.Holds, u.Forced = false, false
+		u.apply(saveFailed)
 		answer = &apiv1.LockAnswer{Why: restartlock.Hindered(prefix, "it cannot record the lock", err.Error())}
 	}
 	return answer, b.changed, nil
@@ -112,19 +112,19 @@ func (b *ledger) senderOf(prefix string, r *apiv1.LockRequest) (*lock, *userReco
 	l := b.lockAt(prefix)
 	for _, u := range l.users {
 		if u.sent(r) {
-			u.Journal = max(u.Journal, r.GetJournal()) // one of them is empty, or both are the same
+			u.journal = max(u.journal, r.GetJournal()) // one of them is empty, or both are the same
 			return l, u, nil
 		}
 	}
 	if len(l.users) >= maxUsers {
 		return nil, nil, tooMany
 	}
-	u := &userRecord{Dir: r.GetDir(), Journal: r.GetJournal(), Trial: r.GetTrial()}
+	u := &userRecord{dir: r.GetDir(), journal: r.GetJournal(), trial: r.GetTrial()}
 	l.users = append(l.users, u)
 	return l, u, nil
 }
 
 // sent reports whether a request comes from this user.
 func (u *userRecord) sent(r *apiv1.LockRequest) bool {
-	return u.Trial == r.GetTrial() && u.is(r.GetDir(), r.GetJournal())
+	return u.trial == r.GetTrial() && u.is(r.GetDir(), r.GetJournal())
 }

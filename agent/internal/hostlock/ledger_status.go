@@ -20,7 +20,7 @@ func (b *ledger) Note(m *apiv1.Mirror) string {
 	const until = ": no other host restarts until its commands and its probe have succeeded"
 	for _, prefix := range slices.Sorted(maps.Keys(b.byPrefix)) {
 		l := b.byPrefix[prefix]
-		i := slices.IndexFunc(l.users, func(u *userRecord) bool { return u.Dir == m.GetDir() && u.mayBeDown() })
+		i := slices.IndexFunc(l.users, func(u *userRecord) bool { return u.dir == m.GetDir() && u.mayBeDown() })
 		switch {
 		case i >= 0 && l.users[i].isForced():
 			return "it has run without the restart lock " + prefix + until
@@ -72,7 +72,7 @@ func (b *ledger) denials() map[string]string {
 	defer b.mu.Unlock()
 	messages := map[string]string{}
 	for prefix, l := range b.byPrefix {
-		if l.denied && (l.mirrored || len(l.users) > 0) {
+		if l.state == lockDenied && (l.mirrored || len(l.users) > 0) {
 			messages[prefix] = l.why
 		}
 	}

@@ -22,13 +22,14 @@ type lock struct {
 	// users are the mirrors and trials that have asked about the lock, and are not done with it.
 	users []*userRecord
 
-	// known says that a round has ended since the agent started.
-	known bool
-	// denied says that the policy does not let this host take part.
-	denied bool
-	// held says that this host has the lock.
+	// state says whether the agent may lend the lock. It changes only by lockTransitions.
+	state lockState
+	// held says that this host has the lock. It is independent of state. It is set by the round that takes the lock, and at the agent's
+	// start if locks.json names a holder. It is cleared when the last holder is done, when the user for which the lock was taken no longer
+	// asks for it, and when somebody removes this host's value from the store.
 	held bool
-	// mirrored says that a mirror of this host has the lock in its settings.
+	// mirrored says that a mirror of this host has the lock in its settings. It is independent of state and held: a trial can take a lock
+	// that no mirror has yet.
 	mirrored bool
 	// gaveBack is when the last user that had the lock was done with it.
 	gaveBack time.Time
@@ -43,34 +44,36 @@ type lock struct {
 	others []record.PublicKey
 	// why tells a user that wants the lock why the host does not have it. It is empty if no reason is known.
 	why string
-	// blockedByOther says that why names a host that blocks the lock, and does not merely ask for it at the same time.
+	// blockedByOther says that why names a host that blocks the lock, and does not merely ask for it at the same time. It only describes why.
 	blockedByOther bool
 	// forecast says which host would block the lock if a user wanted it. It is empty if none would, and while a user wants it.
 	forecast string
 }
+
+// apply changes the state of the lock by an event.
+func (l *lock) apply(event lockEvent) { l.state = lockTransitions.after(l.state, event) }
 
 // anyUser reports whether a condition is true for some user of the lock.
 func (l *lock) anyUser(is func(*userRecord) bool) bool { return slices.ContainsFunc(l.users, is) }
 
 // userRecord is the agent's record of one user of a lock: a mirror, or the trial of a new services file.
 type userRecord struct {
-	// Dir is the directory of the mirror. For a trial, it is that of the mirror that follows the services file.
-	Dir string `json:"dir"`
-	// Journal tells mirrors apart whose directories have the same name. If it is empty, the record stands for any of them.
-	Journal string `json:"journal,omitempty"`
-	// Trial says that the user is the trial of a services file.
-	Trial bool `json:"trial,omitempty"`
+	// dir is the directory of the mirror. For a trial, it is the directory of the mirror that follows the services file.
+	dir string
+	// journal tells mirrors apart whose directories have the same name. If it is empty, the record stands for any of them.
+	journal string
+	// trial says that the user is the trial of a services file. It never changes.
+	trial bool
 
-	// Holds says that the user has the lock.
-	Holds bool `json:"holds,omitempty"`
-	// Forced says that the user's commands may have run without the lock. It is never set with Holds.
-	Forced bool `json:"forced,omitempty"`
-	// Skips says that an operator has let this trial, and with it all users of the host, run without the lock.
-	Skips bool `json:"skips,omitempty"`
-	// Grant names the user's permission to run commands. It is empty until the first one, and again after the host has lost the lock.
-	Grant string `json:"grant,omitempty"`
+	// state says whether the user has the lock, or has run without it. It changes only by userTransitions.
+	state userState
+	// grant names the user's permission to run commands. It is empty until the first one, and again after the host has lost the lock.
+	grant string
+	// skipsForAll says that an operator has let this trial, and with it all users of the host, run without the lock. It is independent of
+	// state, and lasts until the trial is done.
+	skipsForAll bool
 
-	// wants says that the user's last request asked for the lock.
+	// wants says that the user's last request asked for the lock. Like fails, it is the user's own word, and independent of state.
 	wants bool
 	// fails says that the user's last request reported a failed command or probe.
 	fails bool
@@ -80,14 +83,17 @@ type userRecord struct {
 
 // is reports whether the record belongs to the mirror with a directory and a journal. An empty journal matches any.
 func (u *userRecord) is(dir, journal string) bool {
-	return u.Dir == dir && (u.Journal == journal || u.Journal == "" || journal == "")
+	return u.dir == dir && (u.journal == journal || u.journal == "" || journal == "")
 }
 
+// apply changes the state of the user by an event.
+func (u *userRecord) apply(event userEvent) { u.state = userTransitions.after(u.state, event) }
+
 // holds reports whether the user has the lock.
-func (u *userRecord) holds() bool { return u.Holds }
+func (u *userRecord) holds() bool { return u.state == userHolds }
 
 // isForced reports whether the user's commands may have run without the lock.
-func (u *userRecord) isForced() bool { return u.Forced }
+func (u *userRecord) isForced() bool { return u.state == userForced }
 
 // mayBeDown reports whether the user's commands may have stopped its application. No other host may restart then.
 func (u *userRecord) mayBeDown() bool { return u.holds() || u.isForced() }

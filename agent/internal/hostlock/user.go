@@ -28,10 +28,13 @@ type User struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// skipped is when an operator said to skip the lock. It is zero if no skip is in force.
-	skipped time.Time
-	// untold says that the agent has not heard of the last skip.
-	untold bool
+	// skip says whether an operator's skip is in force, and whether the agent has heard of it. It changes only by skipTransitions.
+	skip skipState
+	// skippedAt is when an operator last said to skip the lock.
+	skippedAt time.Time
+
+	// The next five flags are independent of each other and of skip, so they are not one state. The agent decides granted, the mirror's
+	// commands decide used, fails and commandWaits, and its waves decide changeDue.
 
 	// granted says that the agent's last answer has granted the lock, and that the mirror has not given it back since.
 	granted bool
@@ -63,7 +66,7 @@ func NewUser(prefix string, runsCommand func(paths []string) bool) *User {
 func (u *User) Prefix() string { return u.prefix }
 
 // isPermitted reports whether a command may start. The caller has locked mu.
-func (u *User) isPermitted() bool { return u.granted || !u.skipped.IsZero() }
+func (u *User) isPermitted() bool { return u.granted || u.skip.inForce() }
 
 // mayChange reports whether a change may go through: as the first under a permission, or as a repair. The caller has locked mu.
 func (u *User) mayChange() bool { return (u.isPermitted() && !u.used) || (u.granted && u.fails) }
@@ -104,7 +107,8 @@ func (u *User) AtGate(paths []string, due bool) bool {
 func (u *User) Skip() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.skipped, u.untold = time.Now(), true
+	u.skip = skipTransitions.after(u.skip, operatorConfirmed)
+	u.skippedAt = time.Now()
 	u.used = false
 	u.wake.Notify()
 	u.notify()
@@ -116,8 +120,8 @@ func (u *User) Grant() string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {
-	case !u.skipped.IsZero():
-		return "skip " + u.skipped.Format(time.RFC3339Nano)
+	case u.skip.inForce():
+		return "skip " + u.skippedAt.Format(time.RFC3339Nano)
 	case u.granted:
 		return u.grant
 	}

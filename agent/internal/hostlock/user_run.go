@@ -91,12 +91,12 @@ func (u *User) need(look func() restartlock.Use) (need apiv1.LockRequest_Need, f
 	}
 	awaitsChange := u.changeDue && !u.used
 	rests := u.starts == startsBefore && !use.Works && !awaitsChange
-	skipIsStale := !use.Fails && time.Since(u.skipped) > skipKept
+	skipIsStale := !use.Fails && time.Since(u.skippedAt) > skipKept
 	if rests && (u.used || skipIsStale) {
-		u.skipped = time.Time{}
+		u.skip = skipTransitions.after(u.skip, skipSpent)
 	}
 	switch {
-	case !u.skipped.IsZero(), u.untold:
+	case u.skip != skipNone:
 		need = apiv1.LockRequest_NEED_SKIP
 	case rests && use == restartlock.Use{}:
 		need = apiv1.LockRequest_NEED_DONE
@@ -119,7 +119,9 @@ func (u *User) noteAnswer(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer,
 		u.why = restartlock.Hindered(u.prefix, "its agent does not know the setting", "upgrade and restart it")
 	default:
 		u.why = answer.GetWhy()
-		u.untold = u.untold && need != apiv1.LockRequest_NEED_SKIP
+		if need == apiv1.LockRequest_NEED_SKIP {
+			u.skip = skipTransitions.after(u.skip, agentHeard)
+		}
 		if answer.GetGranted() != u.granted {
 			u.granted = answer.GetGranted()
 			u.grant = rand.Text() // for an agent of an earlier release, which names no grants
