@@ -17,15 +17,19 @@
 //
 // # Which function decides a wait
 //
-// A line of `syncagent status` has one of these forms. Package restartlock writes the first three.
+// A line of `syncagent status` about a lock begins in one of these ways. Package restartlock writes the first three.
 //
-//	HOST blocks the restart lock ...            restartlock.Decide, called by rounds.decide. If no mirror wants the lock yet: rounds.forecast.
-//	                                            Until a host has met the others: rounds.meet
+//	HOST blocks the restart lock ...            restartlock.Decide, called by rounds.decide, or by rounds.forecast if no mirror wants the
+//	                                            lock yet. Until this host has first exchanged values with the others: rounds.meet
 //	this host asks for the restart lock ...     User.Wait, while the agent has named no reason
 //	this host cannot take the restart lock ...  the function that has the rest of the line: rounds.run, rounds.round, rounds.whyDenied,
 //	                                            ledger.answer or User.noteAnswer
 //	this host has held the restart lock ...     ledger.Note
 //	it has run without the restart lock ...     ledger.Note
+//	its check fails (...), so its command ...   clearance.failed in sync/mirror; Mirror.lockWait in agent/mirrors writes the line
+//	it waits for a restart lock                 decision.withLock and lockGate.pass in agent/mirrors
+//
+// The trial of a services file has no User. It sends its requests, and reports its wait, in takeLocks in cmd/syncagent/internal/services.
 //
 // # Mutexes
 //
