@@ -64,6 +64,9 @@ func (one *Mirror) running(ctx context.Context) (differs map[string]record.Versi
 	}
 	r := &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Fill: prefixes}, Waves: settings.Steps, Tests: settings.Tests}
 	r.Include, r.Exclude = one.Patterns()
+	if one.template != nil {
+		r.State = &apiv1.MirrorState{Template: one.template.TemplateDigest()}
+	}
 	answer, err := one.ask(ctx, r)
 	if err != nil && one.once { // it may have files, and takes no confirmation
 		return nil, false, errors.New(strings.TrimSuffix(kv.ErrorOf(err).Message, staysEmpty))
@@ -143,7 +146,7 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 		return answer, nil
 	}
 	neighbours := slices.DeleteFunc(s.alike(r.GetWaves(), nil), func(other state) bool { return !other.hasAllOf(r) })
-	differs, known, err := gate.running(ctx, r.GetPrepare().GetFill(), neighbours)
+	differs, known, err := gate.running(ctx, r.GetPrepare().GetFill(), r.GetState().GetTemplate(), neighbours)
 	if err != nil {
 		return nil, err
 	}

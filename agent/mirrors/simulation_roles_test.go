@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,36 @@ func TestG14_NewHostTakesNoStoppedValueFromHostsThatIgnoreIt(t *testing.T) {
 		w.wantBadOn(1)
 		w.wantStatus(w.hosts[3], w.hosts[0].state(), "stopped it")
 	}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
+}
+
+// The third host is the canary of its role. It is still probing, so nobody has announced a stop.
+func TestG14_NewHostTakesNoValueThatTheCanaryIsTrying(t *testing.T) {
+	const shows = `{{ key "/default" }}`
+	testslow.Mark(t)
+	t.Parallel()
+	for name, others := range map[string]string{
+		"others do not read it":   "",
+		"others ignore it":        `{{ $ignored := key "/default" }}`,
+		"another role can run it": `{{ len (key "/default") }}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				for i, edit := range []string{others, others, shows, shows} {
+					w.hosts[i].edit, w.hosts[i].hold = edit, "1s"
+				}
+				w.hosts[2].hold = "30s"
+				write(w.t, w.store, crdtstore.Op{Path: "/default", Value: []byte("default=good")})
+				w.bootAllButLast()
+				write(w.t, w.store, crdtstore.Op{Path: "/default", Value: []byte("default=bad")})
+				time.Sleep(15 * time.Second)
+				w.boot(w.hosts[3])
+				time.Sleep(simSettle)
+				if saw := strings.Join(w.hosts[3].saw("ran"), "; "); strings.Contains(saw, "bad") || !strings.Contains(saw, "default=good") {
+					w.t.Errorf("the new host ran %q, want only the last good value", saw)
+				}
+			}, hostKind{template: true, probe: true}, hostKind{template: true, probe: true, service: true})
+		})
+	}
 }
 
 func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {

@@ -90,7 +90,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	mayRead := func(path string) bool {
 		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
 	}
-	if len(q.GetUsesOf()) > 0 {
+	if len(q.GetUsesOf()) > 0 && len(q.GetPrefixes()) == 0 {
 		uses, err := s.uses(q.GetUsesOf(), mayRead)
 		return &apiv1.WaveAnswer{Uses: uses}, err
 	}

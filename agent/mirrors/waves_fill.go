@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -34,8 +33,9 @@ const staysEmpty = "; the directory stays empty until that is repaired or confir
 // run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it, or if none answered and a
 // change is known to be stopped. It blocks while it asks.
 //
-// Neighbours are mirrors of this host, such as those of other pods. They answer if no other host does.
-func (g *waveGate) running(ctx context.Context, prefixes []string, neighbours []state) (differs map[string]record.Version, known bool, err error) {
+// Template is the digest of the asking template; empty: none. Neighbours are mirrors of this host, such as those of other pods. They
+// answer if no other host does.
+func (g *waveGate) running(ctx context.Context, prefixes []string, template string, neighbours []state) (differs map[string]record.Version, known bool, err error) {
 	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
 		x, y := g.place(a.Peer), g.place(b.Peer)
@@ -47,14 +47,18 @@ func (g *waveGate) running(ctx context.Context, prefixes []string, neighbours []
 		return nil, false, err
 	}
 	doubt := g.stopIn(own, hosts)
-	var answers, ofFailing [][]mirror.Planned
+	role := roleOf(g.Tests, template)
+	var witnesses []witness
 	var unsaid bool
-	note := func(kind apiv1.WaveAnswer_Kind, behind []mirror.Planned) {
-		switch kind {
-		case apiv1.WaveAnswer_KIND_WELL:
-			answers = append(answers, behind)
-		case apiv1.WaveAnswer_KIND_REFUSED:
-			ofFailing = append(ofFailing, behind)
+	peers := 0
+	note := func(host record.PublicKey, answer *apiv1.WaveAnswer, behind []mirror.Planned) {
+		switch answer.GetKind() {
+		case apiv1.WaveAnswer_KIND_WELL, apiv1.WaveAnswer_KIND_REFUSED:
+			w := witnessOf(host, answer, behind, role)
+			witnesses = append(witnesses, w)
+			if w.isPeer() {
+				peers++
+			}
 		case apiv1.WaveAnswer_KIND_WAITS:
 			unsaid = true
 		}
@@ -68,7 +72,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string, neighbours []
 				behind, report := g.askRunning(ctx, host.Peer, prefixes)
 				mu.Lock()
 				defer mu.Unlock()
-				note(report.GetWave().GetKind(), behind)
+				note(host.Peer, report.GetWave(), behind)
 				doubt = cmp.Or(doubt, g.stopIn(report.GetWave(), hosts))
 				if holdsBack(report, prefixes, g.Tests) {
 					doubt = "hosts of an earlier release hold back a change, and cannot say which files they run"
@@ -77,23 +81,21 @@ func (g *waveGate) running(ctx context.Context, prefixes []string, neighbours []
 		}
 		all.Wait()
 		slow := time.Since(began) >= wavesAsked // more questions would make the others slower still
-		if len(answers) >= fillWitnesses || len(answers) > 0 && slow {
+		if peers >= fillWitnesses || (slow && slices.ContainsFunc(witnesses, witness.works)) {
 			break
 		}
 	}
-	if len(answers) == 0 {
+	g.findUnused(ctx, witnesses, prefixes, role)
+	if !slices.ContainsFunc(witnesses, witness.works) {
 		here := answerFill(neighbours, question, mayRead)
 		behind, _ := waitingOf(here.GetBehind()) // this agent has written the versions
-		note(here.GetKind(), behind)
+		note(g.Store.Self(), here, behind)
 	}
-	if len(answers) == 0 { // these may have failed for months, for reasons of their own
-		answers = ofFailing
-	}
-	differs = commonest(answers)
+	differs = chooseFill(witnesses)
 	switch {
 	case unsaid && len(differs) == 0:
 		doubt = "other hosts hold back a change of too many paths to name"
-	case len(answers) > 0:
+	case len(witnesses) > 0:
 		return differs, true, nil
 	case doubt == "":
 		return nil, false, nil
@@ -157,37 +159,88 @@ func (g *waveGate) fillQuestion(prefixes []string) *apiv1.WaveQuestion {
 	return &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: prefixes[:min(len(prefixes), wavesPaths)]}
 }
 
-// commonest returns the state that most hosts run; if as many run another one, the one that is further behind the store. A host that
-// has been failing alone may be far behind. The states of several hosts are never mixed.
-func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
-	var states []map[string]record.Version
-	for _, behind := range answers {
-		state := make(map[string]record.Version, len(behind))
-		for _, p := range behind {
-			state[p.Path] = p.Had
-		}
-		states = append(states, state)
+// witnessOf reads the answer of a host to a new directory with some role.
+func witnessOf(host record.PublicKey, answer *apiv1.WaveAnswer, behind []mirror.Planned, role progress.Role) witness {
+	w := witness{
+		host: host, behind: make(map[string]record.Version, len(behind)), fails: answer.GetKind() == apiv1.WaveAnswer_KIND_REFUSED,
+		partial: answer.GetPartial(), saysUses: answer.GetUses() != nil,
 	}
-	most := 0
-	for _, state := range states {
-		hosts := 0
-		for _, other := range states {
-			if maps.Equal(state, other) {
-				hosts++
+	w.sameRole = !w.saysUses || len(usesWithRole(answer, role)) > 0
+	for _, p := range behind {
+		w.behind[p.Path] = p.Had
+	}
+	return w
+}
+
+// usesWithRole returns the mirrors in an answer whose success counts for a role.
+func usesWithRole(answer *apiv1.WaveAnswer, role progress.Role) []*apiv1.FileUse {
+	return slices.DeleteFunc(slices.Clone(answer.GetUses().GetList()), func(use *apiv1.FileUse) bool {
+		return !roleOf(use.GetTests(), use.GetTemplate()).CountsFor(role)
+	})
+}
+
+// findUnused sets witness.unused. It asks each witness about the paths that only others hold back, so it asks nobody if all agree.
+func (g *waveGate) findUnused(ctx context.Context, witnesses []witness, prefixes []string, role progress.Role) {
+	held, rights := heldBack(witnesses), g.Store.Policy()
+	inParallel(len(witnesses), func(i int) {
+		w := &witnesses[i]
+		w.unused = map[string]bool{}
+		var asked []string
+		for _, path := range held {
+			_, holds := w.behind[path]
+			switch {
+			case holds:
+			case !rights.MayReadPath(w.host, path):
+				w.unused[path] = true
+			case w.saysUses && len(asked) < wavesPaths: // a sample is enough for a larger change
+				w.unused[path] = true
+				asked = append(asked, path)
 			}
 		}
-		if cmp.Or(hosts-most, len(state)-len(best)) > 0 {
-			best, most = state, hosts
+		for _, path := range g.askRun(ctx, w.host, prefixes, asked, role) {
+			delete(w.unused, path)
+		}
+	})
+}
+
+// askRun returns those of some paths whose present values a host has run; none if it does not answer. If it has mirrors with the given
+// role, only these count.
+func (g *waveGate) askRun(ctx context.Context, host record.PublicKey, prefixes, paths []string, role progress.Role) (run []string) {
+	if len(paths) == 0 {
+		return nil
+	}
+	ctx, cancel := g.forQuestion(ctx, host)
+	defer cancel()
+	question := g.fillQuestion(g.readableBy(host, prefixes))
+	question.UsesOf = paths
+	report, err := g.send(ctx, host, question)
+	if err != nil {
+		return nil
+	}
+	uses := usesWithRole(report.GetWave(), role)
+	if len(uses) == 0 {
+		uses = report.GetWave().GetUses().GetList()
+	}
+	for _, use := range uses {
+		for _, i := range use.GetPaths() {
+			if uint64(i) < uint64(len(paths)) {
+				run = append(run, paths[i])
+			}
 		}
 	}
-	return best
+	return run
+}
+
+// readableBy returns those of some prefixes that a host may read.
+func (g *waveGate) readableBy(host record.PublicKey, prefixes []string) []string {
+	rights := g.Store.Policy()
+	return slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
 }
 
 // askRunning asks one host; the report is nil if it does not answer. The kind is WELL if it has such a mirror that works, REFUSED if a
 // trigger of that mirror fails, and WAITS if it cannot say at present what it runs.
 func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, *apiv1.HostReport) {
-	rights := g.Store.Policy()
-	readable := slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
+	readable := g.readableBy(host, prefixes)
 	if len(readable) == 0 {
 		return nil, nil
 	}
@@ -214,6 +267,9 @@ func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefix
 // back: its last good text has the newest values, but no command has seen them.
 func (s *Set) witnessesFor(q *apiv1.WaveQuestion, mayRead func(path string) bool) ([]state, error) {
 	mirrors := s.alike(q.GetWaves(), nil)
+	if err := s.addFiles(mirrors, q, mayRead); err != nil {
+		return nil, err
+	}
 	var stopped []progress.PathVersion
 	for _, one := range s.waves.memory.get(ofHost).Stops {
 		if slices.Equal(one.Steps, q.GetWaves()) && one.Tests&q.GetTests()&testsTemplate != 0 {
@@ -238,10 +294,52 @@ func (s *Set) witnessesFor(q *apiv1.WaveQuestion, mayRead func(path string) bool
 	return slices.DeleteFunc(mirrors, func(m state) bool { return len(m.good.behind) == 0 && !altered[m.gate.dir] }), nil
 }
 
+// addFiles gives mirrors a file for each path in the UsesOf of a question. It is the zero value if the asker may not read the path.
+func (s *Set) addFiles(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string) bool) error {
+	if len(q.GetUsesOf()) == 0 {
+		return nil
+	}
+	stored, err := storedAt(s.o.Store, q.GetUsesOf())
+	if err != nil {
+		return err
+	}
+	var of []progress.PathVersion
+	var places []int // of those in the question
+	for i, path := range q.GetUsesOf() {
+		if now, valid := stored[path]; valid && !record.Reserved(path) && mayRead(path) {
+			of = append(of, progress.PathVersion{Path: path, Version: now.version})
+			places = append(places, i)
+		}
+	}
+	files := map[string][]fileState{} // by the name of the gate
+	for _, m := range s.alike(q.GetWaves(), of) {
+		files[m.gate.dir] = make([]fileState, len(q.GetUsesOf()))
+		for i, f := range m.files {
+			files[m.gate.dir][places[i]] = f
+		}
+	}
+	for i, m := range mirrors {
+		mirrors[i].files = files[m.gate.dir]
+	}
+	return nil
+}
+
+// useForFill returns the role of a mirror, and the places of those of its files whose values its commands have seen.
+func (s *state) useForFill() *apiv1.FileUse {
+	use := &apiv1.FileUse{Tests: s.gate.Tests, Template: s.template}
+	for i, f := range s.files {
+		if f.mirrored && !f.Missing && !f.SameText {
+			use.Paths = append(use.Paths, uint32(i))
+		}
+	}
+	return use
+}
+
 // answerFill answers running, for the mirrors of the same kind that work. The answer is partial if they do not cover the prefixes.
 func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
 	var scopes []string
+	var uses []*apiv1.FileUse
 	for _, w := range mirrors {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && record.Overlap(p, w.scope()) })
 		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
@@ -263,6 +361,12 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !record.AnyCovers(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
 		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
 		scopes = append(scopes, w.scope())
+		if proves {
+			uses = append(uses, w.useForFill())
+		}
+	}
+	if len(scopes) > 0 {
+		m.Uses = &apiv1.FileUses{List: uses}
 	}
 	m.Partial = len(scopes) > 0 && slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return !record.AnyCovers(scopes, p) })
 	switch {

@@ -2,7 +2,10 @@ package mirrors
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -18,18 +21,39 @@ import (
 
 func TestG14_NewDirectoryGetsWhatMostHostsRun(t *testing.T) {
 	t.Parallel()
-	had := record.Version{HLC: 1}
-	var current, behind []mirror.Planned = nil, []mirror.Planned{{Path: "/app/site", Had: had}}
+	peer := func(holds, unused string) witness {
+		w := witness{sameRole: true, behind: map[string]record.Version{}, unused: map[string]bool{}}
+		for path := range strings.FieldsSeq(holds) {
+			w.behind[path] = record.Version{HLC: 1}
+		}
+		for path := range strings.FieldsSeq(unused) {
+			w.unused[path] = true
+		}
+		return w
+	}
+	otherRole := func(w witness) witness { w.sameRole = false; return w }
+	failing := func(w witness) witness { w.fails = true; return w }
+	current, behind := peer("", ""), peer("site", "")
 	for name, c := range map[string]struct {
-		answers [][]mirror.Planned
-		want    record.Version // zero: that of the store
+		witnesses []witness
+		want      string // the paths that get an earlier version
 	}{
-		"one straggler":       {[][]mirror.Planned{behind, current, current}, record.Version{}},
-		"only the first host": {[][]mirror.Planned{current, behind, behind}, had},
-		"as many of each":     {[][]mirror.Planned{current, behind}, had},
+		"one straggler":                 {[]witness{behind, current, current}, ""},
+		"only the first host":           {[]witness{current, behind, behind}, "site"},
+		"as many of each":               {[]witness{current, behind}, "site"},
+		"most do not use it":            {[]witness{behind, peer("", "site"), peer("", "site")}, "site"},
+		"another role has passed it":    {[]witness{behind, otherRole(current), otherRole(current)}, "site"},
+		"another role holds it back":    {[]witness{current, otherRole(behind)}, "site"},
+		"a straggler among other roles": {[]witness{otherRole(behind), otherRole(current), otherRole(current)}, ""},
+		"most have run half a write":    {[]witness{peer("cert key", ""), peer("", "key"), peer("", "key")}, "cert key"},
+		"most hold half a write back":   {[]witness{peer("cert key", ""), peer("cert", "key"), peer("cert", "key")}, "cert key"},
+		"each has a part":               {[]witness{peer("cert", "site"), peer("site", "cert")}, "cert site"},
+		"failing hosts":                 {[]witness{failing(behind), failing(behind), current}, ""},
+		"only a failing host uses it":   {[]witness{failing(behind), peer("", "site")}, "site"},
+		"only its own role fails":       {[]witness{failing(behind), otherRole(current)}, "site"},
 	} {
-		if got := commonest(c.answers)["/app/site"]; got != c.want {
-			t.Errorf("%s: it gets %v, want %v", name, got, c.want)
+		if got := strings.Join(slices.Sorted(maps.Keys(chooseFill(c.witnesses))), " "); got != c.want {
+			t.Errorf("%s: it holds back %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -80,7 +104,7 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 			gate.memory.noteStop(stopped, c.askerKnows)
 			witness.memory.noteStop(stopped, c.witnessKnows)
 
-			differs, known, err := gate.running(t.Context(), []string{"/app"}, nil)
+			differs, known, err := gate.running(t.Context(), []string{"/app"}, "", nil)
 			if _, withheld := differs[site]; known != c.known || (err == nil) != c.known || withheld != c.holds {
 				t.Errorf("%s: differs %v, known %t, error %v", name, differs, known, err)
 			}

@@ -9347,6 +9347,7 @@ type WaveQuestion struct {
 	// In place of all the above, and no question: the asker has other news about the change with this topic. See WaveFollower.follows.
 	NewsAbout []byte `protobuf:"bytes,71,opt,name=news_about,json=newsAbout,proto3" json:"news_about,omitempty"`
 	// In place of all the above: how does the host use these paths? At most 256.
+	// With prefixes: which of them have the mirrors that answer really run?
 	UsesOf        []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10796,7 +10797,7 @@ type WaveAnswer struct {
 	News      *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
 	// To a question with why.
 	Activity *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
-	// To a question with uses_of.
+	// To a question with uses_of. To one with prefixes: the mirrors that answer and have the asker's tests, with the paths that they have run.
 	Uses          *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
