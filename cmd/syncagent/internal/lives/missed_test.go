@@ -16,9 +16,10 @@ import (
 
 // In these tests, two of three shops are off during a rollout, and another change is stopped.
 
-// appCommand refuses a bad site, and a site that needs a module which is not there. It refuses the certificate "picky" on all shops but the
-// first. Each refusal leaves the files in ../refused.
+// appCommand refuses a bad site, the word "needs" without "module", and "follows" without "needs". It refuses the word "picky" on all shops
+// but the first. Each refusal leaves the files in ../refused.
 const appCommand = `cd "$SYNCAGENT_DIR"; all=$(cat *); case "$all" in *module*) ;; *needs*) false;; esac && ` +
+	`case "$all" in *needs*) ;; *follows*) false;; esac && ` +
 	`case "$PWD $all" in *bad*|*shop[12]*picky*) false;; esac || { echo $all >>../refused; false; }`
 
 const appTemplate = `{{ range ls "/app" }}{{ .Value }} {{ end }}`
@@ -186,5 +187,59 @@ func TestG13_MissedRolloutIsTriedAgainAfterTheRepair(t *testing.T) {
 		s.wantWords("first old legacy", s.shops[1:]...)
 		s.hub.run("put", "/app/file", "repaired")
 		s.wantWords("repaired needs module", s.shops...)
+	})
+}
+
+// missChain has the other shops miss a write, a rollout that needs it, a write that needs the rollout, and a bad write.
+func (s *sites) missChain() {
+	s.t.Helper()
+	for _, h := range s.shops[1:] {
+		h.stop()
+	}
+	s.hub.run("put", "/app/legacy", "module")
+	s.wantWords("first old module", s.shops[0])
+	s.rollOutOnTheFirstShop(map[string]string{"file.crt": "needs", "legacy": "module"})
+	s.hub.run("put", "/app/more", "follows")
+	s.wantWords("first needs module follows", s.shops[0])
+	s.hub.run("put", "/app/file", "bad")
+	s.wantWords("first needs module follows", s.shops[0])
+}
+
+// Neither the rollout nor the repaired change passes without the other.
+func TestG13_MissedRolloutIsTriedTogetherWithTheRepair(t *testing.T) {
+	for name, order := range map[string][]int{"shop1 returns first": {1, 2}, "shop2 returns first": {2, 1}} {
+		t.Run(name, func(t *testing.T) {
+			withApp(t, []string{"mirror with waves", "template with waves"}, func(s *sites) {
+				s.missChain()
+				for _, i := range order {
+					s.shops[i].start()
+					s.wantWords("first old legacy", s.shops[i])
+				}
+				s.hub.run("put", "/app/file", "repaired")
+				s.wantWords("repaired needs module follows", s.shops...)
+				if n := s.refusing("bad"); n != 1 {
+					s.t.Errorf("%d shops have loaded the bad write, want one", n)
+				}
+			})
+		})
+	}
+}
+
+func TestG14_MissedRolloutAndChangeThatAreBothBadReachNoSecondHost(t *testing.T) {
+	withApp(t, []string{"mirror with waves", "template with waves"}, func(s *sites) {
+		s.hub.run("put", "/app/file", "bad")
+		s.wantWords("first old legacy", s.shops...)
+		s.rollOutOnTheFirstShop(map[string]string{"file.crt": "picky-cert"})
+		s.startOtherShops()
+		s.wantWords("first old legacy", s.shops[1:]...)
+		s.hub.run("put", "/app/file", "picky-site")
+		s.wantWords("first old legacy", s.shops[1:]...)
+		s.hub.run("put", "/app/file", "repaired")
+		s.wantWords("repaired old legacy", s.shops[1:]...)
+		one, _ := os.ReadFile(filepath.Join(s.shops[1].dir, "refused"))
+		other, _ := os.ReadFile(filepath.Join(s.shops[2].dir, "refused"))
+		if strings.Contains(string(one), "picky-cert") == strings.Contains(string(other), "picky-cert") {
+			s.t.Errorf("want one shop to load the certificate that it refuses; they refused\n%s\nand\n%s", one, other)
+		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 // that is stopped too, later ones pass again, while its values wait to be replaced, retried or lifted. When the first change ends, the
 // oldest of them takes its place.
 //
-// The same holds for the last write of a rollout whose steps have missed this host, if the mirror has waves.
+// The same holds for the last write of a rollout whose steps have missed this host, if the mirror has waves. See also aside_missed.go.
 //
 // A command cannot say which value it refuses. So writes that it has refused together are tried again in smaller groups: in halves
 // after a check, and otherwise one by one.
@@ -204,6 +204,7 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 		stop, all.inherited = s.succeed(stop, aside)
 		stopped, aside = separate(all.differences, stop)
 	}
+	stopped, aside = s.joinHeld(stop, stopped, aside)
 	current := pathsOf(all.differences)
 	maps.DeleteFunc(stop.Values, func(path string, _ journal.StoppedValue) bool { return !current[path] })
 	if err := s.o.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {

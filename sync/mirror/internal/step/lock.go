@@ -8,14 +8,6 @@ import (
 
 // This file has what a restart lock needs to know about a step.
 
-// planFacts is what the causes of a plan do not say about its steps.
-type planFacts struct {
-	confirmed bool // an operator has forced its change
-	urgent    bool // the text of its composed file takes a value back
-
-	missed map[string]bool // the source's paths at which it has a rollout that this host has missed
-}
-
 // IsUrgent reports whether the files of the step under way change without waiting for the lock. That holds for a forced step, for a first
 // fill, on which the start of a service may wait, and for one that takes back an expired or revoked value or a rollout.
 func (s *Stepper) IsUrgent() bool {

@@ -218,11 +218,19 @@ type step struct {
 	values   Values // of its text, if another one may have been composed since
 }
 
+// planFacts is what the causes of a plan do not say about its steps.
+type planFacts struct {
+	confirmed bool            // an operator has forced its change
+	urgent    bool            // the text of its composed file takes a value back
+	missed    map[string]bool // the source's paths at which it has a rollout that this host has missed
+}
+
 // attempts is what one pass has tried so far. It tries each kind of step once.
 type attempts struct {
 	whole, exempt, back bool
 	aside               string // the change in that step; empty: it was not tried
 	ahead               string // the state that this step leads to; empty: it was not tried
+	together            bool   // see advanceTogether
 	repaired            bool   // the whole step has passed, and has left values aside
 	refusal             string // why the whole step was refused
 	stopped             bool   // the pass left something undone because of a refusal
@@ -317,6 +325,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		return tried.refusal != "" || asideIsNext, err
 	}
 	if more, err := s.advanceAside(ctx, p, all, duties); more || err != nil {
+		return more, err
+	}
+	if more, err := s.advanceTogether(ctx, p, all, whole); more || err != nil {
 		return more, err
 	}
 	if err := s.applyPart(ctx, p, duties); err != nil {
