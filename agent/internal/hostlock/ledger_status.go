@@ -24,6 +24,8 @@ func (b *ledger) Note(m *apiv1.Mirror) string {
 		switch {
 		case i >= 0 && l.users[i].isForced():
 			return "it has run without the restart lock " + prefix + until
+		case i >= 0 && l.since.IsZero():
+			return "this host has held the restart lock " + prefix + " since before its agent started" + until
 		case i >= 0:
 			return "this host has held the restart lock " + prefix + " since " + l.since.UTC().Format(time.RFC3339) + until
 		case l.forecast != "" && m.GetRestartLock() == prefix && m.GetLockWait() == "":

@@ -57,6 +57,19 @@ func TestG17_HolderKeepsItsLockAndItsGrantOverARestart(t *testing.T) {
 	}
 }
 
+func TestHolderNamesNoTimeBeforeItsFirstRound(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "locks.json")
+	before := startLedger(file)
+	before.take()
+	before.want(t)
+
+	after := Open(Options{File: file, Log: slog.New(slog.DiscardHandler)})
+	const want = "this host has held the restart lock /locks/db since before its agent started: "
+	if got := after.Note(&apiv1.Mirror{Dir: testDir}); !strings.HasPrefix(got, want) {
+		t.Errorf("got the note %q, want it to begin with %q", got, want)
+	}
+}
+
 func TestG17_LockThatCannotBeRecordedIsNotGranted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	b := startLedger(filepath.Join(dir, "locks.json"))
