@@ -62,7 +62,7 @@ func (n *waveNetwork) place(host record.PublicKey) wave.ID {
 	return sha256.Sum256(slices.Concat(n.Network[:], host[:]))
 }
 
-// cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
+// cannotAsk returns why other hosts cannot be asked: CatchUp.Run still awaits the first sync, or this host is paused. Empty: they can.
 func (n *waveNetwork) cannotAsk() string {
 	select {
 	case <-n.CatchUp.done:

@@ -59,7 +59,8 @@ const (
 	// own. Decided by Mirror.WithAside in sync/mirror.
 	WaitStoppedAside
 
-	// WaitStarting is "this host has just started, and looks for the others". Decided by waveNetwork.cannotAsk in agent/mirrors.
+	// WaitStarting is "this host has just started, and looks for the others". Decided by waveNetwork.cannotAsk in agent/mirrors. It lasts
+	// until the first sync with a member, or until none has been connected for five seconds; see catchUp there.
 	WaitStarting
 
 	// WaitPaused is "this host asks nobody until syncagent peers resume". Decided by waveNetwork.cannotAsk in agent/mirrors.

@@ -70,7 +70,7 @@ type Blocker struct {
 func (b Blocker) Lasts() bool { return b.Cause >= Silent }
 
 // Decide returns the value that a host is to have next. If that is Holds, the host has the lock once it has written it. The answers
-// must have been asked for after Own and the values were read.
+// must have been asked for after Own and the values were read. The blocker is the first of the hosts with the highest Cause.
 func Decide(own Own, others []Host) (next Value, blocker Blocker) {
 	next = Value{Phase: Idle, Forced: own.Forced}
 	if own.Holds {

@@ -118,7 +118,9 @@ func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 	return v
 }
 
-// verdict is decide for a step that has room for the asking host, or has none.
+// verdict says whether the asking host takes a change, or why it waits. Room says that the present step allows one more host.
+// A refusal stops the change unless there are `many` healthy hosts for each one. Too many lost hosts stop it too. Otherwise a host
+// without room waits, and the reason names a host that has the change, may have it, or is next, if there is one.
 func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:

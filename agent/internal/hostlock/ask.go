@@ -10,8 +10,9 @@ import (
 	"syncagent/internal/restartlock"
 )
 
-// This file puts the question of a restart lock to other hosts: which versions does your store show of my value for the lock, and of your
-// own? A host may take the lock only if all others show its request, and have not changed their values since it read them.
+// Each host keeps a value in the store that says whether it is idle, asks for a restart lock or holds it. This file asks other hosts
+// which versions they show of this host's value (Answer.Asker) and of their own (Answer.Own). A host may take the lock only if all
+// others show its request, and have not changed their values since it read them.
 
 // askedAtOnce is how many hosts are asked at the same time.
 const askedAtOnce = 32
@@ -35,14 +36,15 @@ func askAll(ctx context.Context, network Network, ownPath string, hosts []otherH
 	return byHost
 }
 
-// ask returns the answer of one host, or nil if it gives none in time.
+// ask returns the answer of one host, or nil if it gives none within the few seconds that Network.Ask allows.
 func ask(ctx context.Context, network Network, ownPath string, h otherHost) *restartlock.Answer {
-	// The question names the version of the other host's value, because that host calls Locks.VouchesFor only for a version that it has.
+	// The other host reports a Fault if its value may be stale, as after a restore (Locks.VouchesFor). It checks that only for a version
+	// that the question names and that it has.
 	p, err := network.Ask(ctx, h.key, []progress.PathVersion{{Path: ownPath}, {Path: h.path, Version: h.Version}})
 	switch {
 	case err != nil || len(p.Of) != 2:
 		return nil
-	case p.Fault != "": // the host does not vouch for its value, so its answer must not confirm this host's request
+	case p.Fault != "": // without Asker, the answer cannot confirm this host's request
 		return &restartlock.Answer{Own: p.Of[1].Shown}
 	}
 	return &restartlock.Answer{Asker: p.Of[0].Shown, Own: p.Of[1].Shown}

@@ -1,8 +1,10 @@
 // Package hostlock takes restart locks for a host, and lends them to the mirrors of that host (G17). A restart lock lets only one host
 // of a cluster run a mirror's commands at a time. Package restartlock has the protocol between hosts; this package does its I/O.
 //
-// A user of a lock is a mirror or template, or the trial of a new services file. While one user has the lock, the other users of the
-// host get it at once. The host gives it back when all are done. Nothing expires, because a silent host may be restarting.
+// Each host keeps one value for each lock in the store, which says whether it is idle, asks for the lock or holds it.
+//
+// A user of a lock is a mirror, a template, or a trial: the test of a new services file (docs/services.md). While one user has the lock,
+// the host's other users get it at once. The host gives it back when all are done. Nothing expires, since a silent host may be restarting.
 //
 // # The path of a request
 //
@@ -33,6 +35,6 @@
 //
 // # Mutexes
 //
-// The ledger, the writer and each User have one mutex, which only their own methods take. The writer calls the ledger with its mutex
-// locked, and never the other way round. The rounds have none.
+// The ledger, the writer (write.go) and each User have one mutex, which only their own methods take. The writer calls the ledger with its
+// mutex locked, and never the other way round. The rounds have none.
 package hostlock

@@ -11,8 +11,8 @@ import (
 
 // This file has the ledger, and keeps its list of locks and users in step with the mirrors of the host.
 
-// ledger records which restart locks this host has, and which of its users (mirrors and trials) have or want them. It never calls the
-// store or the network. It is safe for concurrent use.
+// ledger records which restart locks this host has, and which of its users have or want them. A user is a mirror, or a trial: the test
+// of a new services file. The ledger never calls the store or the network. It is safe for concurrent use.
 //
 // Users change it by their requests (ledger_serve.go), and the rounds by their results (ledger_rounds.go). A user that has the lock
 // stays in it, and in its file, until it says that it is done, or until the host no longer has its mirror.

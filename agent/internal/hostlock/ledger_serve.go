@@ -11,8 +11,9 @@ import (
 	"syncagent/internal/restartlock"
 )
 
-// This file answers the requests of users, which are the mirrors and trials of this host. It lends them a lock that the host has. For any
-// other lock it notes the wish and wakes the rounds, which take the lock from the other hosts.
+// This file answers the users of this host's restart locks. A user is a mirror, or a trial: the test of a new services file, which
+// restarts the services that it changes. A request names a lock by its prefix, and the user by a mirror's directory and journal.
+// If the host lacks the lock, the ledger notes the wish and wakes the rounds, the goroutine that takes that lock from the other hosts.
 
 const (
 	// maxLocks limits the locks that requests can add. A host has at most so many services.
@@ -61,8 +62,13 @@ func (b *ledger) done(prefix string, r *apiv1.LockRequest) {
 	_ = b.save() // a user that stays in the file says again that it is done after the agent's restart
 }
 
-// answer notes what a user needs, and lets it run its commands if the host has the lock, or if an operator has said to skip the lock.
-// The channel is closed when the answer may have changed.
+// answer notes what a user needs, and says whether it may run its commands. The channel is closed when the answer may have changed.
+//
+// NEED_WANT asks for the lock, and NEED_SKIP says that an operator lets the user run without it. A user that skips still gets the lock
+// if the host can lend it. Otherwise it becomes forced, until it is done or gets the lock after all. A mirror acts on its own skip
+// without a grant. The skip of a trial grants the lock to all users that want it, since the trial waits for their commands.
+//
+// A user that holds the lock or is forced may have stopped its application (mayBeDown), so it blocks the other hosts.
 func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswer, changed <-chan struct{}, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,6 +80,7 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswe
 	u.wants = r.GetNeed() == apiv1.LockRequest_NEED_WANT
 	skips := r.GetNeed() == apiv1.LockRequest_NEED_SKIP
 	u.skipsForAll = u.skipsForAll || (skips && u.trial)
+	// A host that has the lock does not lend it before its first round, without the policy's permission, or while it leaves the network.
 	canLend := l.held && l.state == lockReady && b.leaving == 0
 	trialSkips := l.anyUser(func(u *userRecord) bool { return u.skipsForAll })
 	switch {
@@ -84,7 +91,7 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswe
 	}
 	granted := (canLend && u.holds()) || (trialSkips && u.mayBeDown())
 	if granted && u.grant == "" {
-		u.grant = rand.Text()
+		u.grant = rand.Text() // a new name makes the mirror run its check again
 	}
 	if *u != before {
 		b.unsaved = b.unsaved || u.saved() != before.saved()
@@ -124,7 +131,7 @@ func (b *ledger) senderOf(prefix string, r *apiv1.LockRequest) (*lock, *userReco
 	return l, u, nil
 }
 
-// sent reports whether a request comes from this user.
+// sent reports whether a request comes from this user. A trial has the directory of a mirror, but is a user of its own.
 func (u *userRecord) sent(r *apiv1.LockRequest) bool {
 	return u.trial == r.GetTrial() && u.is(r.GetDir(), r.GetJournal())
 }

@@ -56,7 +56,7 @@ func (l *lock) apply(event lockEvent) { l.state = lockTransitions.after(l.state,
 // anyUser reports whether a condition is true for some user of the lock.
 func (l *lock) anyUser(is func(*userRecord) bool) bool { return slices.ContainsFunc(l.users, is) }
 
-// userRecord is the agent's record of one user of a lock: a mirror, or the trial of a new services file.
+// userRecord is the agent's record of one user of a lock: a mirror, or a trial, which is the test of a new services file.
 type userRecord struct {
 	// dir is the directory of the mirror. For a trial, it is the directory of the mirror that follows the services file.
 	dir string

@@ -35,6 +35,7 @@ type Source struct {
 	// log gets the agent's warnings about a write. If it is nil, they are dropped.
 	log *slog.Logger
 	// hasText reports whether the template that uses this Source has been rendered from values before. Nil means that it has not.
+	// Such a template must still run after the host has lost the permission to read Prefix, see Source.cursor.
 	hasText func() bool
 }
 

@@ -18,14 +18,14 @@ import (
 // concurrent use.
 type valueCache struct {
 	// cursor is the agent's name for a state of the store. Each value was read in that state or later, so the changes since the cursor
-	// bring all of them to one state. It is empty if the cache has no such state.
+	// bring all of them to one state. It is empty if the cache has no such state. Source.view then sets it.
 	cursor string
 	// values has the results of Get, by path. A zero version says that the path has no value.
 	values map[string]template.Value
 	// lists has the results of List, each sorted by path.
 	lists map[listing][]template.Value
-	// denied has the errors of the reads that the agent has denied. It lasts only for one View of the store, because a permission
-	// can come back without a change of any value.
+	// denied has the errors of the reads that the agent has denied. cachingSource.View clears it when it has a consistent rendering,
+	// because a permission can come back without a change of any value.
 	denied map[read]error
 }
 

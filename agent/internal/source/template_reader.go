@@ -10,8 +10,9 @@ import (
 	"syncagent/sync/template"
 )
 
-// agentReader is a template.Reader that asks the agent for every value, without a cache. It serves one rendering of a template, and
-// records the versions that it has read. If two renderings in a row have read the same versions, nothing has changed between them.
+// agentReader is the template.Reader that asks the agent for the values that the cache lacks, during one rendering of a template. It
+// records their versions for viewOverHTTP: if two renderings in a row begin with an empty cache and read the same versions, those
+// values are all of one state of the store.
 type agentReader struct {
 	// ctx limits all reads. The methods of template.Reader take no context.
 	ctx context.Context
@@ -47,8 +48,8 @@ func (r *agentReader) Get(path string) (v template.Value, there bool, err error)
 	return v, there, r.store.markDenial(r.ctx, path, err)
 }
 
-// List implements template.Reader. It calls fn for each value below a prefix, with its content if texts is set. Large values then come
-// last, because each needs a download of its own.
+// List implements template.Reader. It calls fn for each value below a prefix, with its content if texts is set. Values over 256 KiB then
+// come last, because each needs a download of its own.
 func (r *agentReader) List(prefix string, texts bool, fn func(template.Value) error) error {
 	var large []string // the paths whose contents are not in the list
 	_, err := r.store.agent().Entries(r.ctx, &apiv1.ListRequest{Prefix: prefix, Values: texts}, func(e *apiv1.Entry) error {

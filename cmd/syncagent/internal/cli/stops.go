@@ -32,13 +32,13 @@ func HeldBack(text string) (by string, held bool) {
 	return wait.Host, true
 }
 
-// CauseOnce shortens the problems of the hosts that are held back to the name of the host that has stopped the change. The step and the
-// path move to the problem of that host. If it is not listed, or reports another cause, the first host that is held back keeps its text.
+// CauseOnce shortens the problems of the hosts that are held back to "mirror web: held back: web1 stopped it". The step and the path
+// move to the problem of web1. If web1 is not listed, or reports another cause, the first host that is held back keeps its text.
 func CauseOnce(problems []Problem) {
 	shown := map[string]bool{}
 	for i, p := range problems {
 		wait, _ := progress.ParseHeldBack(p.Text)
-		head, detail, hasCause := strings.Cut(p.Text, wait.Brief())
+		head, detail, hasCause := strings.Cut(p.Text, wait.Brief()) // Brief is "web1 stopped it: CAUSE"
 		if wait.Kind != progress.WaitStopped || wait.Host == "" || !hasCause {
 			continue
 		}
@@ -55,6 +55,7 @@ func CauseOnce(problems []Problem) {
 }
 
 // explains reports whether this is the problem of the host that has stopped a change, and says all that the wait says about the cause.
+// It never does if the wait also counts hosts that the change may have taken down (Lost).
 func (p Problem) explains(wait progress.Wait) bool {
 	_, held := HeldBack(p.Text)
 	return p.Host == wait.Host && !held && wait.Lost == 0 && strings.Contains(p.Text, wait.Cause)
