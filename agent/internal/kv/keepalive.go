@@ -14,16 +14,18 @@ const SignOfLife = 15 * time.Second
 
 // watchKeptAlive is WatchTo for a caller that has sent api.KeepAliveHeader.
 func (s *Service) watchKeptAlive(ctx context.Context, r *apiv1.WatchRequest, out func(*apiv1.WatchResponse) error) error {
-	var answer sync.Mutex // guards its messages, and its header, which goes out with the first one
+	// answer is a lock for the messages, and for the header, which goes out with the first one. It is held while a slow caller reads.
+	// A wait for a sync.Mutex would then stop the virtual clock of a test, so it is a channel.
+	answer := make(chan struct{}, 1)
 	send := func(m *apiv1.WatchResponse) error {
-		answer.Lock()
-		defer answer.Unlock()
+		answer <- struct{}{}
+		defer func() { <-answer }()
 		return out(m)
 	}
 	if c, chooses := ctx.Value(choiceKey{}).(choice); chooses {
 		ctx = WithWhole(ctx, c.whole, func() {
-			answer.Lock()
-			defer answer.Unlock()
+			answer <- struct{}{}
+			defer func() { <-answer }()
 			c.refused()
 		})
 	}
