@@ -84,3 +84,24 @@ func TestG17_LockThatCannotBeRecordedIsNotGranted(t *testing.T) {
 		t.Errorf("got %v although the file can be written again", answer)
 	}
 }
+
+func TestLedgerLogsEachNewReasonOfAWaitOnce(t *testing.T) {
+	var log strings.Builder
+	b := startLedger(filepath.Join(t.TempDir(), "locks.json"))
+	b.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	deny := func(why string) func() { return func() { b.noteDenied(testLock, why) } }
+	for i, step := range []struct {
+		do     func()
+		reason string // as the log writes it; empty: no line
+	}{{deny("first"), "first"}, {deny("first"), ""}, {deny("second"), "second"}, {b.take, `""`}, {b.take, ""}} {
+		log.Reset()
+		step.do()
+		want := ""
+		if step.reason != "" {
+			want = `level=DEBUG msg="the reason of a wait for a restart lock has changed" lock=/locks/db reason=` + step.reason + "\n"
+		}
+		if _, got, _ := strings.Cut(log.String(), " "); got != want { // without the time
+			t.Errorf("step %d logs %q, want %q", i, got, want)
+		}
+	}
+}
