@@ -38,6 +38,7 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 		answer, err := g.ask(ctx, host, change, follower)
 		switch {
 		case err == nil:
+			answer.Answer = g.withAskableRefuser(answer.Answer, hosts, change)
 		case g.stopping.before(host, g.asked.values, g.asked.since):
 			answer.Kind = wave.NotParticipating
 		case errors.Is(err, p2p.ErrNotConnected):
@@ -50,6 +51,21 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 		answers[ids[i]] = answer
 	})
 	return answers
+}
+
+// withAskableRefuser makes an answer that passes on a refusal a refusal itself, if the host that has refused may read none of the change.
+// That host has refused another part of the same write. A refusal ends only when its host answers that it is healthy, and that one
+// cannot be asked. The answering host has both parts, and will say so once the other one is repaired.
+func (g *waveGate) withAskableRefuser(a wave.Answer, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) wave.Answer {
+	o, rights := a.Obstacle, g.Store.Policy()
+	refuser, known := hosts[o.Host]
+	lasts := o.Refused && !o.Earlier && o.Grounds != progress.FailureUnclear // the other kinds end after some seconds
+	reads := func(p mirror.Planned) bool { return rights.MayReadPath(refuser.Peer, p.Path) }
+	if !known || !lasts || slices.ContainsFunc(change, reads) {
+		return a
+	}
+	fault := rights.Alias(refuser.Peer) + " has refused another part of the write: " + o.Fault
+	return wave.Answer{Kind: wave.Refused, Partial: a.Partial, Fault: fault, Path: o.Path, Grounds: o.Grounds}
 }
 
 // ask asks one host about all of a change that it may read, until an answer decides. Of a divisible change it goes on to learn which

@@ -85,7 +85,9 @@ func withMixedFleet(t *testing.T, members []mixedHost, files string, test func(*
 	})
 }
 
-// setUp restarts a host with its keepers.
+var keeperLines = regexp.MustCompile(`\n(mirrors|templates): \[.*\]`)
+
+// setUp restarts a host with these keepers, in place of any earlier ones.
 func (f *mixedFleet) setUp(h *host, m mixedHost) {
 	var mirrors, templates []string
 	for i, k := range m.keepers {
@@ -105,7 +107,7 @@ func (f *mixedFleet) setUp(h *host, m mixedHost) {
 	}
 	text, err := os.ReadFile(h.config())
 	must(f.t, err)
-	settings := strings.NewReplacer("\nmirrors: []", "", "\ntemplates: []", "").Replace(string(text))
+	settings := keeperLines.ReplaceAllString(string(text), "")
 	settings += fmt.Sprintf("\nmirrors: [%s]\ntemplates: [%s]\n", strings.Join(mirrors, ", "), strings.Join(templates, ", "))
 	h.stop()
 	must(f.t, os.WriteFile(h.config(), []byte(settings), 0o600))

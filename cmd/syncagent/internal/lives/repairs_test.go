@@ -64,6 +64,41 @@ func TestG14_WaitForARepairSucceedsBesideOverlappingMirrors(t *testing.T) {
 	})
 }
 
+// The mail host refuses the certificate of a write, and may not read its site. The web server hears of that only from the balancer,
+// which has run the site, and holds the certificate back.
+func TestG14_RepairEndsARefusalOfAHostThatMayNotReadTheChange(t *testing.T) {
+	site, cert := keeper{part: "site"}, keeper{part: "cert"}
+	members := []mixedHost{
+		{name: "mail", keepers: []keeper{cert}, reads: "/config/cert"},
+		{name: "lb", keepers: []keeper{site, cert}},
+		{name: "web", keepers: []keeper{site}},
+	}
+	withMixedFleet(t, members, "site cert", func(f *mixedFleet) {
+		lb, web := f.members["lb"], f.members["web"]
+		webHasSite := func() bool {
+			text, err := os.ReadFile(filepath.Join(web.dir, "out0/conf"))
+			must(f.t, err)
+			return string(text) == "good 2\n" // of the second release
+		}
+		web.stop()
+		f.setUp(lb, mixedHost{keepers: []keeper{site}}) // so that it runs the site before it knows of the refusal
+		f.depot.run("import", f.release("cert", ""), "/config")
+		f.loaded()
+		f.setUp(lb, members[1])
+		time.Sleep(20 * time.Second)
+		web.start()
+		time.Sleep(time.Minute)
+		if status := web.try("status").stdout; webHasSite() || !strings.Contains(status, "held back: lb stopped it: mail") {
+			f.t.Errorf("the write is not stopped, or not by both names:\n%s", status)
+		}
+		f.depot.run("put", "/config/cert/conf", "good again\n")
+		time.Sleep(time.Minute)
+		if !webHasSite() {
+			f.t.Errorf("the repair has not released the site:\n%s", web.try("status").stdout)
+		}
+	})
+}
+
 func TestRolloutEndsIfAValueThatItRemovesHasExpired(t *testing.T) {
 	withMixedFleet(t, alike("web", 2, webConf), "web", func(f *mixedFleet) {
 		f.depot.run("put", "/config/web/lease", "soon gone", "--ttl", "4s")
