@@ -60,6 +60,8 @@ func (h *history) wasEdited(a *app, from, until time.Duration) bool {
 
 func (k troubleKind) is(other troubleKind) bool { return k == other }
 
+func anyTrouble(troubleKind) bool { return true }
+
 // healthy reports whether all hosts have been so during this chapter.
 func (h *history) healthy() bool {
 	return !slices.ContainsFunc(h.begun, func(t *trouble) bool { return !t.kind.isMild() && t.from >= h.opened })
@@ -170,6 +172,7 @@ func (h *history) requireTruth(d *deploy) {
 		h.breach("truth", "after exit code %d the store has %v, want %v", code, shown, after)
 	}
 	h.seen.add("exit code", fmt.Sprint(code, " of ", d.way))
+	failedAtTheEnd := d.isRollout() && strings.Contains(d.result.stderr, "has written the same paths meanwhile")
 	switch {
 	case !d.waits:
 	case code == cli.ExitOK:
@@ -180,7 +183,7 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(noCanary)
 	case !h.concernsSomebody(d):
 		h.excuse(noMirror)
-	case d.isRollout() && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
+	case failedAtTheEnd && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
 		h.excuse(expiredMeanwhile)
 	default:
 		h.breach("truth", "a good change among healthy hosts has exit code %d: %s", code, errorLine.FindString(d.result.stderr))
@@ -212,7 +215,7 @@ func (h *history) requireDelivered(d *deploy, after stock) {
 		switch {
 		case lack == "":
 			h.seen.add("judged", "applications at exit code 0")
-		case d.names(a.node):
+		case d.names(a.node) && h.mayMissSteps(a.node, d):
 			h.excuse(namedByRollout)
 		case d.leavesOut(a.node):
 			h.excuse(outsideTheSteps)
@@ -224,6 +227,15 @@ func (h *history) requireDelivered(d *deploy, after stock) {
 			h.breach("truth", "exit code 0, but %s", lack)
 		}
 	}
+}
+
+// mayMissSteps reports whether a rollout had a reason to leave a host out: it may not read the whole prefix, or it was not there and well
+// all the time.
+func (h *history) mayMissSteps(n *node, d *deploy) bool {
+	mayFail := slices.ContainsFunc(h.deploys, func(earlier *deploy) bool {
+		return earlier != d && earlier.began >= h.opened && len(earlier.change.bad()) > 0
+	})
+	return !n.mayRead(d.prefix) || mayFail || h.troubled(n, h.opened, d.ended, anyTrouble)
 }
 
 // lackOf says what an application lacked of a change when its command returned; empty: nothing.

@@ -11,6 +11,7 @@ type lockedApp struct {
 	restart appRun // its last one
 	down    bool   // from a restart until its probe passes, or without a probe until a restart succeeds
 	onTrial bool   // its last restart may still be rolled back or repeated, and no other host has restarted since
+	forced  bool   // its last restart was the first one after a confirmation
 	checked bool   // its last check has passed, and no host has restarted since but for its own other applications
 }
 
@@ -40,6 +41,7 @@ func (h *history) requireLock() {
 				h.judgeRestart(a, r, rivals)
 			}
 			isFirst := a.restart.command == "" // the first files in an empty directory are not probed
+			a.forced = h.wasForced(a.app, a.restart.at, r.at)
 			a.restart, a.checked, a.onTrial = r, false, !r.passed()
 			a.down = !r.passed() || (a.probe && !isFirst)
 			for _, other := range rivals {
@@ -58,7 +60,7 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, rivals []*lockedApp) {
 	case len(down) == 0 && checked:
 	case h.wasForced(a.app, a.restart.at, r.at):
 		h.excuse(lockConfirmed)
-	case len(down) > 0 && h.wasForced(down[0].app, h.opened, r.at):
+	case len(down) > 0 && down[0].forced:
 		h.excuse(lockConfirmed)
 	case len(down) > 0:
 		h.breach("the lock", "%v came while %s was down from its restart at %v", r, down[0].app, down[0].restart.at)

@@ -14,6 +14,9 @@ type load struct {
 	index int // among all runs
 }
 
+// hearing is how long a host may take to connect again, or to learn what another one has done.
+const hearing = 15 * time.Second
+
 // The law of spread: where waves or a numbered first step promise one canary, no second host of a role loads a bad change.
 func (h *history) requireSpread() {
 	for _, w := range h.words {
@@ -81,6 +84,8 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 		h.breach("spread", "%s has loaded %v, which its check refuses", l.app, w)
 	}
 	canaries := those(earlier, func(e load) bool { return e.program == l.program })
+	hasPassedForIt := func(e load) bool { return h.standsIn(e.app, l.app, w) && h.ranWith(e.app, w, "passed", l.at) }
+	hasLongFailed := func(e load) bool { return h.ranWith(e.app, w, "failed", l.at-hearing) }
 	switch {
 	case !h.promisesCanary(w.deploy, l):
 		h.seen.add("bad change", "loaded where no canary is promised")
@@ -88,7 +93,7 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	case len(canaries) == 0:
 		h.seen.add("bad change", "loaded by the canary of a role")
 		return
-	case slices.ContainsFunc(earlier, func(e load) bool { return h.standsIn(e.app, l.app, w) }):
+	case slices.ContainsFunc(earlier, hasPassedForIt) && !slices.ContainsFunc(canaries, hasLongFailed):
 		h.excuse(otherProgram)
 		return
 	}
@@ -106,6 +111,13 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 			h.breach("spread", "%s has loaded %v at %v, and %s had at %v", l.app, w, l.at, canary.app, canary.at)
 		}
 	}
+}
+
+// ranWith reports whether a command of an application has had a result with a word, up to a time.
+func (h *history) ranWith(a *app, w *word, result string, until time.Duration) bool {
+	return slices.ContainsFunc(h.book.all(), func(r appRun) bool {
+		return r.app == a.String() && r.command != "check" && r.result == result && r.has(w) && r.at <= until
+	})
 }
 
 // promisesCanary reports whether the way by which a deploy has reached an application begins with one host.
@@ -144,13 +156,23 @@ func (h *history) passedOtherText(w *word, l load) *limit {
 			if !l.showsWord(d.after(), w) || a.showsWord(d.after(), w) || !h.passedNewText(a, d.after(), w.deploy.began, l) {
 				continue
 			}
-			if maps.Equal(a.wants(w.deploy.before), a.wants(w.deploy.after())) {
+			if !maps.Equal(a.wants(w.deploy.before), a.wants(w.deploy.after())) {
+				return otherText
+			}
+			if h.mayTakeTogether(a, w.deploy, d) {
 				return severalWrites
 			}
-			return otherText
 		}
 	}
 	return nil
+}
+
+// mayTakeTogether reports whether a template may have got two deploys at once: they were close, its host had a trouble between them, or it
+// was behind when the second one came.
+func (h *history) mayTakeTogether(a *app, first, second *deploy) bool {
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() && r.at < second.began })
+	upToDate := len(runs) > 0 && slices.Equal(runs[len(runs)-1].words, a.wants(second.before).words())
+	return second.began-first.ended < hearing || h.troubled(a.node, first.began, second.began, anyTrouble) || !upToDate
 }
 
 // passedNewText reports whether all commands of a template have passed the text of some values for the first time, between a time and a load.
@@ -181,10 +203,10 @@ func (h *history) replacedAt(w *word) time.Duration {
 
 // wasUnreachable reports whether a host in waves could not ask its canary, and has waited for five minutes or for the next write.
 func (h *history) wasUnreachable(w *word, canary, second load) bool {
-	lately := second.at - 15*time.Second // hosts take some time to connect again
+	lately := second.at - hearing
 	separates := func(t *trouble) bool {
 		one, other := t.touches(canary.node, lately, second.at), t.touches(second.node, lately, second.at)
-		return (t.kind == networkCut && one != other) || (t.kind.stopsAgent() && (one || other))
+		return (t.kind == networkCut && one != other) || (t.kind.stopsAgent() && one)
 	}
 	at := slices.IndexFunc(h.begun, separates)
 	knowsRepair := h.replacedAt(w) <= second.at && !h.troubled(second.node, h.replacedAt(w), h.replacedAt(w), networkCut.is)
@@ -194,7 +216,9 @@ func (h *history) wasUnreachable(w *word, canary, second load) bool {
 	rewritten := slices.ContainsFunc(h.deploys[slices.Index(h.deploys, w.deploy)+1:], func(d *deploy) bool {
 		return d.began <= second.at && slices.ContainsFunc(d.change.paths(), second.uses)
 	})
-	return rewritten || second.at-h.begun[at].from >= 5*time.Minute
+	from := h.begun[at].from
+	knowsRefusal := h.ranWith(canary.app, w, "failed", from-hearing) && !h.troubled(second.node, canary.at, from-tick, anyTrouble)
+	return rewritten || (second.at-from >= 5*time.Minute && !knowsRefusal)
 }
 
 // wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.
