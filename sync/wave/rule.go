@@ -24,6 +24,7 @@ type state struct {
 	kind    Kind          // Away: it may have the change
 	since   time.Duration // for how long it is known to be of that kind
 	partial bool          // see Answer
+	began   bool          // by its last answer it has taken the change, and has not passed it yet
 	idle    bool          // it waits, but not for its turn
 	lost    bool          // another host is to take its place, whatever its kind
 	hosts   int           // see Answer
@@ -66,7 +67,7 @@ func count(hold time.Duration, self ID, others []state) tally {
 		case h.lost:
 			t.lost = append(t.lost, h)
 			continue
-		case h.kind == Away && !earlier: // it cannot have had its turn
+		case h.kind == Away && !earlier && !h.began: // it has not had its turn, unless it was seen to go first, as with a repair
 			continue
 		case h.kind == Away && h.awayTooLong(), h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
 			t.lost = append(t.lost, h)

@@ -139,3 +139,22 @@ func TestOnlyARepairPassesAHostThatHasJustGoneOff(t *testing.T) {
 		}
 	}
 }
+
+// A host that has refused the last change goes first with the next one, even if it comes later in the order.
+func TestG14_HostThatWentFirstOutOfOrderIsWaitedForWhenItVanishes(t *testing.T) {
+	t.Parallel()
+	for _, last := range []Answer{{Kind: Tries}, {Kind: Healthy, For: time.Second}} {
+		turn, now, canary := NewTurn(Steps{"1", "all"}, time.Minute, ID{1}), time.Unix(1e9, 0), ID{2}
+		turn.Members([]ID{canary})
+		look := func(after time.Duration, a Answer, connected ...ID) Verdict {
+			return turn.Look(now.Add(after), "change", connected, func([]ID) map[ID]Answer { return map[ID]Answer{canary: a} })
+		}
+		look(0, last, canary)
+		if v := look(giveUpAfter-time.Second, Answer{Kind: Away}); v.Take || v.Who != canary {
+			t.Errorf("after the answer %+v it does not wait: %+v", last, v)
+		}
+		if v := look(giveUpAfter, Answer{Kind: Away}); !v.Take {
+			t.Errorf("after the answer %+v it waits for too long: %+v", last, v)
+		}
+	}
+}
