@@ -251,12 +251,11 @@ func (one *Mirror) answerAll(ctx context.Context, c *client.Client, questions []
 		one.RetryNow()
 	}
 	for _, q := range questions {
-		if recovers && one.Takes(q.GetPath()) {
-			onItsWay := fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
-			answers = append(answers, onItsWay.message(q))
-		} else {
-			answers = append(answers, one.answer(q))
+		f := one.fileFor(q)
+		if recovers && f.mirrored {
+			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
+		answers = append(answers, f.message(q))
 	}
 	return answers
 }
@@ -279,13 +278,13 @@ func (one *Mirror) hasGotReadRight(ctx context.Context, c *client.Client) bool {
 	return err == nil
 }
 
-func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
+// fileFor returns how far the mirror is with the version that the agent asks about.
+func (one *Mirror) fileFor(q *apiv1.MirrorQuestion) fileState {
 	v, _, _ := record.ParseVersion(q.GetVersion()) // of the agent
 	if q.GetAwaited() {
 		one.hurry(q.GetPath(), v)
 	}
-	f := one.file(q.GetPath(), v, !q.GetDeleted())
-	return f.message(q)
+	return one.file(q.GetPath(), v, !q.GetDeleted())
 }
 
 // turnOf returns what the agent says about a change that waits. It says nothing if its version does not know waves, or if no value

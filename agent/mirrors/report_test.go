@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,9 +15,11 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
+	"syncagent/agent/config"
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
+	"syncagent/sync/template"
 )
 
 // restartingAgent takes reports only while up is set. Its store always fails: a mirror that works would watch its directory, which
@@ -100,29 +103,46 @@ func (a *returningAgent) ReportMirror(ctx context.Context, r *connect.Request[ap
 	return response, err
 }
 
-func TestServiceFailsNoWaitDuringItsFirstPassAfterAnOutage(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		a := &returningAgent{}
-		m, err := mirror.New(a, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		one := &Mirror{Mirror: m, mode: string(mirror.ModePull), log: quiet()}
-		var serving sync.WaitGroup
-		serving.Go(func() { _ = one.Serve(t.Context(), &client.Client{Mirrors: a}) })
-		t.Cleanup(serving.Wait)
+// View is List for a template.
+func (a *returningAgent) View(ctx context.Context, _ func(template.Reader) error) (string, error) {
+	return a.List(ctx, "/", nil)
+}
 
-		time.Sleep(time.Minute)
-		a.up.Store(true)
-		time.Sleep(3 * reconnectTime)
-		if a.faults.Load() > 0 || a.failures.Load() > 0 {
-			t.Errorf("%d answers with a fault, and %d reported failures", a.faults.Load(), a.failures.Load())
-		}
-		time.Sleep(3 * reconnectTime)
-		if a.faults.Load() == 0 || a.failures.Load() == 0 {
-			t.Error("a failure of the pass is not reported")
-		}
-	})
+func TestServiceFailsNoWaitDuringItsFirstPassAfterAnOutage(t *testing.T) {
+	services := map[string]func(*returningAgent, string, Setup) (*Mirror, error){
+		"mirror": func(a *returningAgent, dir string, s Setup) (*Mirror, error) {
+			m, err := mirror.New(a, mirror.Options{Prefix: "/p", Dir: dir, StateDir: s.StateDir, Log: s.Log})
+			return &Mirror{Mirror: m, mode: string(mirror.ModePull), log: s.Log}, err
+		},
+		"template": func(a *returningAgent, dir string, s Setup) (*Mirror, error) {
+			return NewTemplate(&config.TemplateConfig{Source: "/p/template", FromStore: true}, filepath.Join(dir, "out"), a, s)
+		},
+	}
+	for name, newService := range services {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				a := &returningAgent{}
+				one, err := newService(a, t.TempDir(), Setup{StateDir: t.TempDir(), Log: quiet()})
+				if err != nil {
+					t.Fatal(err)
+				}
+				var serving sync.WaitGroup
+				serving.Go(func() { _ = one.Serve(t.Context(), &client.Client{Mirrors: a}) })
+				t.Cleanup(serving.Wait)
+
+				time.Sleep(time.Minute)
+				a.up.Store(true)
+				time.Sleep(3 * reconnectTime)
+				if a.faults.Load() > 0 || a.failures.Load() > 0 {
+					t.Errorf("%d answers with a fault, and %d reported failures", a.faults.Load(), a.failures.Load())
+				}
+				time.Sleep(3 * reconnectTime)
+				if a.faults.Load() == 0 || a.failures.Load() == 0 {
+					t.Error("a failure of the pass is not reported")
+				}
+			})
+		})
+	}
 }
 
 // refusingAgent takes the first report, and refuses all others.
