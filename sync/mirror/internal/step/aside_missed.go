@@ -49,11 +49,12 @@ func (s *Stepper) advanceTogether(ctx context.Context, p plan.Plan, all parts, w
 	}
 	s.tried.together = true
 	if s.o.Composer != nil {
-		i, ok := all.change[0], false
-		i.Desired, ok, err = s.o.Composer.Compose(ctx, all.valuesWithout(ParseValues(i.Desired.MadeOf), others))
+		i := all.change[0]
+		text, ok, err := s.o.Composer.Compose(ctx, all.valuesWithout(ParseValues(i.Desired.MadeOf), others))
 		if err != nil || !ok {
 			return false, err
 		}
+		i.Desired = text
 		st.items = []plan.Item{i}
 	} else {
 		staysAside := pathsOf(others)
