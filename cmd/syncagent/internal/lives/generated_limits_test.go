@@ -27,6 +27,8 @@ var (
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
 	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
+	crossedParts = stated("two hosts have each run another part of a write", "docs/mirror-rules.md",
+		"Each of the two hosts then says that the other is trying it, and they continue after five minutes")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",

@@ -99,6 +99,32 @@ func TestG14_RepairEndsARefusalOfAHostThatMayNotReadTheChange(t *testing.T) {
 	})
 }
 
+// Each host has run one part of a write while the other host was off. So neither has passed the whole write, and each waits for the other.
+func TestHostsThatHaveRunDifferentPartsOfAWriteContinue(t *testing.T) {
+	site, cert := keeper{part: "site"}, keeper{part: "cert"}
+	members := []mixedHost{{name: "web1", keepers: []keeper{site, cert}}, {name: "web2", keepers: []keeper{cert, site}}}
+	withMixedFleet(t, members, "site cert", func(f *mixedFleet) {
+		for _, m := range members {
+			f.setUp(f.members[m.name], mixedHost{keepers: m.keepers[:1]})
+			f.members[m.name].stop()
+		}
+		f.depot.run("import", f.release("", ""), "/config")
+		for _, m := range members {
+			f.members[m.name].start()
+		}
+		time.Sleep(20 * time.Second)
+		for _, m := range members {
+			f.setUp(f.members[m.name], m)
+		}
+		time.Sleep(5*time.Minute + 30*time.Second)
+		for name, h := range f.members {
+			if text, _ := os.ReadFile(filepath.Join(h.dir, "out1/conf")); string(text) != "good 2\n" {
+				f.t.Errorf("%s lacks the other part:\n%s", name, h.try("status").stdout)
+			}
+		}
+	})
+}
+
 func TestRolloutEndsIfAValueThatItRemovesHasExpired(t *testing.T) {
 	withMixedFleet(t, alike("web", 2, webConf), "web", func(f *mixedFleet) {
 		f.depot.run("put", "/config/web/lease", "soon gone", "--ttl", "4s")
