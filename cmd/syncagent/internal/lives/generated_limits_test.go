@@ -29,6 +29,8 @@ var (
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
 	crossedParts = stated("two hosts have each run another part of a write", "docs/mirror-rules.md",
 		"Each of the two hosts then says that the other is trying it, and they continue after five minutes")
+	joinedAtOnce = stated("a host joined before the others had noticed a write", "docs/rollouts.md",
+		"A new host that starts within a second of a write may get it untested")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
