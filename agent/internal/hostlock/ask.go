@@ -17,7 +17,7 @@ import (
 // askedAtOnce is how many hosts are asked at the same time.
 const askedAtOnce = 32
 
-// askAll returns the answer of each host, or nil for a host that gives none in time. The path is that of this host's value.
+// askAll returns the answer of each host, or nil for a host that gives none in time. ownPath is where this host stores its value.
 func askAll(ctx context.Context, network Network, ownPath string, hosts []otherHost) map[record.PublicKey]*restartlock.Answer {
 	inOrder := make([]*restartlock.Answer, len(hosts))
 	var all errgroup.Group

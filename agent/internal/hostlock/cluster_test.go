@@ -35,7 +35,7 @@ type cluster struct {
 	hosts []*host
 	delay time.Duration // how long a write takes to reach the other hosts
 
-	mu     sync.Mutex // guards the fields below, and those of the hosts that change
+	mu     sync.Mutex // guards the fields below, and every field of a host that changes during a test
 	policy *acl.Policy
 	writes []crdtstore.Item // of all hosts, oldest first
 }

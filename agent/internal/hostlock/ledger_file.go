@@ -14,7 +14,7 @@ import (
 // the users whose application may be down. A lock without such users is listed too, so that the host still deletes its value from the
 // store if the lock's mirror is removed while the agent is off.
 
-// savedUser is a user in the file. Its fields are those of userRecord, with the state written as Holds or Forced.
+// savedUser is a userRecord as the file stores it. The file has the flags Holds and Forced in place of the state.
 type savedUser struct {
 	Dir     string `json:"dir"`
 	Journal string `json:"journal,omitempty"`

@@ -53,7 +53,7 @@ func (b *ledger) isWatched(prefix string) bool {
 
 // roundResult is the result of a complete round.
 type roundResult struct {
-	// version is that of this host's value in the store.
+	// version identifies the value that this host has stored for the lock.
 	version record.Version
 	// others are the other hosts that have registered for the lock.
 	others []record.PublicKey
@@ -85,7 +85,7 @@ func (b *ledger) noteForecast(prefix string, blocker restartlock.Blocker) {
 	b.update(prefix, func(l *lock) { l.forecast = blocker.Explain(prefix) })
 }
 
-// noteHindered records that something on this host keeps it from a lock. The cause and the detail are those of restartlock.Hindered.
+// noteHindered records that a problem on this host keeps it from taking a lock. The cause must name no path; the detail may.
 func (b *ledger) noteHindered(prefix, cause, detail string) {
 	b.update(prefix, func(l *lock) { l.why, l.blockedByOther = restartlock.Hindered(prefix, cause, detail), false })
 }

@@ -13,7 +13,7 @@ import (
 // wishKept is how long a request for the lock counts unless the user repeats it. A user whose mirror is not known is kept equally long.
 const wishKept = 5 * time.Second
 
-// lock is what this host knows about one restart lock. A goroutine runs rounds for it, in which it takes the lock from the other hosts.
+// lock is what this host knows about one restart lock. Each lock has a goroutine, which asks the other hosts for it in rounds.
 type lock struct {
 	// prefix names the lock. The hosts keep their values for it below this prefix in the store.
 	prefix string
@@ -36,7 +36,7 @@ type lock struct {
 	// watchUntil is the time until which the rounds ask other hosts although no user wants the lock, see ledger.Watch.
 	watchUntil time.Time
 
-	// version is that of this host's value in the store, as the last complete round has left it.
+	// version identifies the value that this host had stored for the lock at the end of the last complete round.
 	version record.Version
 	// since is when that version was written. It is zero before the first complete round.
 	since time.Time
