@@ -126,7 +126,7 @@ func (q *Querier) askByName(ctx context.Context, host record.PublicKey, placed [
 		if host == q.own.Self {
 			p = q.followSelf(ctx, part, want)
 		} else {
-			p, err = q.own.Peers.Follow(ctx, host, part, want)
+			p, err = q.followMember(ctx, host, part, want)
 		}
 		all.Of, all.Fault = append(all.Of, p.Of...), cmp.Or(all.Fault, p.Fault)
 		if err != nil || all.Fault != "" && want != progress.StageNone { // then there is nothing to wait for
@@ -166,6 +166,19 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 			return nothing, err
 		}
 	}
+}
+
+// followMember is Follow, but goes on while the host and this one disagree on whether it may read the paths. One of the two then has yet to
+// get the newest policy, as just after `acl admit`.
+func (q *Querier) followMember(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
+	hidden := func(p progress.PathVersion) bool { return !q.values.Store.Policy().MayReadPath(host, p.Path) }
+	last, err := q.own.Peers.Follow(ctx, host, placed, want)
+	for last.Fault == faultUnreadable && want != progress.StageNone && !slices.ContainsFunc(placed, hidden) && pause.For(ctx, progress.MaxPause) {
+		if next, failed := q.own.Peers.Follow(ctx, host, placed, want); failed == nil {
+			last = next
+		}
+	}
+	return last, err
 }
 
 // followSelf is Follow for this agent.

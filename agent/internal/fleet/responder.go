@@ -46,7 +46,10 @@ type Responder struct {
 	NoPolicyHint func() string
 }
 
-const faultLeaving = "it is leaving, so its copy does not count"
+const (
+	faultLeaving    = "it is leaving, so its copy does not count"
+	faultUnreadable = "its policy does not let it read all of this" // other releases send and expect this text
+)
 
 // Progress returns how far this agent is with versions of paths. Hosts poll it, so it waits only for mirrors in other processes, and
 // only briefly. The asker may be this agent.
@@ -82,7 +85,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 			continue
 		}
 		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
-			out.Fault = cmp.Or(out.Fault, "its policy does not let it read all of this")
+			out.Fault = cmp.Or(out.Fault, faultUnreadable)
 			continue
 		}
 		reached, fault, err := o.one(snap, placed, want, mayRead, behind)

@@ -103,6 +103,34 @@ func TestWaitForConnectedHostsKeepsThoseThatHaveAnswered(t *testing.T) {
 	}
 }
 
+// laggingNetwork has members that lack the newest policy until a time.
+type laggingNetwork struct {
+	fake.SampleNetwork
+	until time.Time
+}
+
+func (n *laggingNetwork) Follow(context.Context, record.PublicKey, []progress.PathVersion, progress.Stage) (progress.Progress, error) {
+	if time.Now().Before(n.until) {
+		return progress.Progress{Of: []progress.Reached{{}}, Fault: "its policy does not let it read all of this"}, nil
+	}
+	return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}}, nil
+}
+
+func TestWaitGivesAHostTimeToGetTheNewestPolicy(t *testing.T) {
+	for lag, done := range map[time.Duration]bool{3 * time.Second: true, time.Hour: false} {
+		bubble.Test(t, func(t *testing.T) {
+			s := newHost(t, &laggingNetwork{until: time.Now().Add(lag)})
+			answer, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String()}))
+			if err != nil || answer.Msg.GetDone() != done {
+				t.Fatalf("a policy that is %v late: %v, %v", lag, answer, err)
+			}
+			if why := answer.Msg.GetHosts()[1].GetError(); !done && !strings.Contains(why, "its policy") {
+				t.Errorf("the reason is %q, want the policy", why)
+			}
+		})
+	}
+}
+
 func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
 	for fault, want := range map[string]string{
 		"mirror hush: held back: db1 stopped it: /hush/key": "held back by db1;",
