@@ -42,7 +42,7 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 
 // progress returns how far the last of all mirrors is that hold a path.
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
-	// A rollout leaves out a host whose service does not run. If it chose one whose service never comes, it would fail.
+	// A rollout must not choose a host for a service that may never come, or may not use the path: it would wait for that in vain.
 	isAwaited := func() bool { return !q.rollouts || s.isReached(q.staged) }
 	files := s.services.files(q.PathVersion, isAwaited)
 	for _, one := range s.current().list {

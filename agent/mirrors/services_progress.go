@@ -42,27 +42,37 @@ func (one *service) mayShow(path string) bool {
 	return record.Covers(one.Prefix, path) || record.AnyCovers(one.Uses, path)
 }
 
+// hasAnswered reports whether the service has said how far it is with a version, or that it has no file for the path.
+func (one *service) hasAnswered(p progress.PathVersion) bool {
+	a, answered := one.answers[p.Path]
+	return answered && (a.version == p.Version.String() || !a.file.mirrored)
+}
+
 // file returns what is known of the service and a version. Until it has answered, the file counts as missing.
 func (one *service) file(p progress.PathVersion) fileState {
-	a, answered := one.answers[p.Path]
 	switch {
 	case !one.gone.IsZero() && one.takes(p.Path):
 		return notFollowing(one.status.GetLastError())
 	case !one.gone.IsZero(), !one.mayShow(p.Path):
 		return fileState{}
-	case answered && (a.version == p.Version.String() || !a.file.mirrored):
-		return a.file
+	case one.hasAnswered(p):
+		return one.answers[p.Path].file
 	}
 	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 }
 
-// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault. For a service
-// that may still report, that holds only if isAwaited says so.
+// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault.
+//
+// Two kinds of service may turn out to have no such file: one that may still report, and one that is slow to answer about a path outside
+// its last report. They count only if isAwaited says so.
 func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []namedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		f := one.file(p)
+		if f.mirrored && !one.hasAnswered(p) && !one.takes(p.Path) && !isAwaited() {
+			f = fileState{}
+		}
 		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
 		followerComes := behind && one.followsGroups() && s.isOfOwnGroup(p.Path)
 		if followerComes || (f.mirrored && one.mayStillReport() && isAwaited()) {

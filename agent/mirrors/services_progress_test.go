@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent/api"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/cause"
@@ -61,4 +62,30 @@ func TestWaitExpectsAServiceOnlyAroundARestartOfTheHostOrAgent(t *testing.T) {
 		time.Sleep(startGrace)
 		wantFault("the agent has outlasted the shutdown", true)
 	})
+}
+
+func TestRolloutChoosesASlowServiceOnlyForThePathsThatItHasReported(t *testing.T) {
+	t.Parallel()
+	s, err := newServices(nil, "", slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := report("/srv/conf", api.ModeTemplate)
+	r.Uses = []string{"/p/db"}
+	if _, _, err := s.take(r); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name, path      string
+		awaited, counts bool
+	}{
+		{"a rollout of a path that it uses", "/p/db/conf", false, true},
+		{"a rollout of another path", "/p/web/conf", false, false},
+		{"a wait, since its next text may use the path", "/p/web/conf", true, true},
+	} {
+		f := s.files(progress.PathVersion{Path: c.path, Version: record.Version{HLC: 1}}, func() bool { return c.awaited })[0]
+		if f.mirrored != c.counts {
+			t.Errorf("%s: the service counts: %v, want %v", c.name, f.mirrored, c.counts)
+		}
+	}
 }
