@@ -134,6 +134,28 @@ func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {
 	}, hostKind{rollback: true, second: true}, hostKind{template: true, check: true, service: true, second: true})
 }
 
+func TestG14_RunningRolloutOfOnePartKeepsTheRestOfAWriteOnlyAfterARefusal(t *testing.T) {
+	testslow.Mark(t)
+	for logo, goesOn := range map[string]bool{"good": true, "bad": false} {
+		t.Run(logo, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.bootAllButLast()
+				late := w.hosts[2]
+				late.switchOff()
+				w.writeWith(map[string]string{"logo": logo}, crdtstore.Op{Path: "/keys/for", Value: []byte(logo)})
+				time.Sleep(simSettle)
+				w.rollOut()
+				time.Sleep(simSettle / 2)
+				late.start()
+				time.Sleep(simSettle)
+				if (late.keys() == logo) != goesOn {
+					w.t.Errorf("with a %s part, the rest goes on: want %v: %s", logo, goesOn, late)
+				}
+			}, hostKind{rollback: true, second: true}, hostKind{template: true, check: true, service: true, second: true})
+		})
+	}
+}
+
 // The gate of a service can see a rollout before its mirror does.
 func TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves(t *testing.T) {
 	testslow.Mark(t)

@@ -184,7 +184,10 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 		return own, nil
 	}
 	parts, err := s.withSuccessors(parts, others)
-	if err != nil {
+	if err == nil && !hasRefusedAPart(others, change) {
+		parts, err = s.withoutRolledOut(parts, others)
+	}
+	if err != nil || len(parts) == 0 {
 		return own, err
 	}
 	// A mirror with a path of the change has already answered, and may have these parts too. Asked about them alone, it would repeat
@@ -221,4 +224,25 @@ func (s *Set) withSuccessors(parts []mirror.Planned, mirrors []state) ([]mirror.
 	}
 	sortNewestFirst(parts)
 	return parts, nil
+}
+
+// withoutRolledOut leaves out the parts of a write that a running rollout has replaced in the files of this host. No verdict on them can
+// come before its end, and that may depend on the rest of the write: a template cannot take the one without the other.
+func (s *Set) withoutRolledOut(parts []mirror.Planned, mirrors []state) ([]mirror.Planned, error) {
+	stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+	if err != nil {
+		return nil, err
+	}
+	rolled, err := rolledOutAt(s.o.Store, stored)
+	for _, m := range mirrors {
+		if !m.runs() || !m.status.GetRollouts() { // its files still have the part
+			for path := range m.gate.versions() {
+				delete(rolled, path)
+			}
+		}
+	}
+	return slices.DeleteFunc(parts, func(p mirror.Planned) bool {
+		_, replaced := rolled[p.Path]
+		return replaced
+	}), err
 }

@@ -45,6 +45,14 @@ func (m *waveMemory) noteRefusedParts(refuser *state, change []mirror.Planned) {
 	})
 }
 
+// hasRefusedAPart reports whether one of some mirrors has stopped a write of a change, even if it works again by now.
+func hasRefusedAPart(mirrors []state, change []mirror.Planned) bool {
+	writes := writesOf(change)
+	return slices.ContainsFunc(mirrors, func(m state) bool {
+		return slices.ContainsFunc(m.gate.RefusedParts, func(p refusedPart) bool { return writes[p.Write] })
+	})
+}
+
 // repairParts notes that the mirror works, and has no change left that it refuses.
 func (g *gateMemory) repairParts() (changed bool) {
 	if !slices.ContainsFunc(g.RefusedParts, func(p refusedPart) bool { return !p.Repaired }) {
