@@ -161,7 +161,8 @@ func (h *history) rewriteIfBlamed() {
 		failedWhileDead := func(r appRun) bool {
 			return r.app == a.String() && r.at >= h.opened && r.result == "failed" && h.troubled(a.node, r.at-tick, r.at+tick, appsDead.is)
 		}
-		if !a.probe || maps.Equal(a.files(), a.wants(h.stock)) || !slices.ContainsFunc(runs, failedWhileDead) {
+		hasLoadedAll := maps.Equal(a.files(), a.wants(h.stock)) && lastRun(runs, a, "restart").passed() // else a rollback may still come
+		if !a.probe || hasLoadedAll || !slices.ContainsFunc(runs, failedWhileDead) {
 			continue
 		}
 		for _, p := range those(h.stock.paths(), func(p string) bool { return a.uses(p) && h.stock[p] != h.atRest[p] }) {
@@ -201,9 +202,19 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(noMirror)
 	case failedAtTheEnd && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
 		h.excuse(expiredMeanwhile)
+	case d.isRollout() && strings.Contains(errorLine.FindString(d.result.stderr), "held back") && h.repairsOnlyStoppedText(d):
+		h.excuse(onlyStoppedText)
 	default:
 		h.breach("truth", "a good change among healthy hosts has exit code %d: %s", code, errorLine.FindString(d.result.stderr))
 	}
+}
+
+// repairsOnlyStoppedText reports whether a deploy replaces a bad value that a template's last good text does not read, but its new one.
+func (h *history) repairsOnlyStoppedText(d *deploy) bool {
+	return slices.ContainsFunc(d.before.bad(), func(p string) bool {
+		_, replaced := d.change[p]
+		return replaced && slices.ContainsFunc(h.apps(), func(a *app) bool { return a.follows(d.before, p) && !a.follows(h.atRest, p) })
+	})
 }
 
 // isShown reports whether the values of a host are the expected ones. Those with a TTL may have expired.

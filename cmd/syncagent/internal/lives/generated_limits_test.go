@@ -33,6 +33,10 @@ var (
 		"A new host that starts within a second of a write may get it untested")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
+	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads", "docs/rollouts.md",
+		"A rollout cannot repair a value that only the stopped text of a template reads")
+	uncovered = stated("a rollout has uncovered a stopped value", "docs/rollouts.md",
+		"If it removes an override or flips a switch, its hosts get the value behind it, even one that another host has refused")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
 	namedByRollout = stated("a rollout names a host on which it has not seen its change", "docs/rollouts.md",

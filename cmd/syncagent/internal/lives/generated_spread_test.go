@@ -86,8 +86,9 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	canaries := those(earlier, func(e load) bool { return e.program == l.program })
 	hasPassedForIt := func(e load) bool { return h.standsIn(e.app, l.app, w) && h.ranWith(e.app, w, "passed", l.at) }
 	hasLongFailed := func(e load) bool { return h.ranWith(e.app, w, "failed", l.at-hearing) }
+	by := h.broughtBy(w, l)
 	switch {
-	case !h.promisesCanary(w.deploy, l):
+	case !h.promisesCanary(by, l):
 		h.seen.add("bad change", "loaded where no canary is promised")
 		return
 	case len(canaries) == 0:
@@ -103,6 +104,8 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	}
 	for _, canary := range canaries {
 		switch {
+		case by != w.deploy && canary.at < by.began:
+			h.excuse(uncovered)
 		case h.wasUnreachable(w, canary, l):
 			h.excuse(canaryUnreachable)
 		case h.wasUnhealthy(w, canary, l):
@@ -111,6 +114,18 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 			h.breach("spread", "%s has loaded %v at %v, and %s had at %v", l.app, w, l.at, canary.app, canary.at)
 		}
 	}
+}
+
+// broughtBy returns the deploy that has put a word into the files of a load. That is the one that wrote it, unless the steps of a later
+// rollout have uncovered it.
+func (h *history) broughtBy(w *word, l load) *deploy {
+	for _, d := range h.deploys[slices.Index(h.deploys, w.deploy)+1:] {
+		uncovers := !l.showsWord(d.before, w) && l.showsWord(d.after(), w)
+		if uncovers && d.reachesBySteps(l.node) && d.began <= l.at && l.at <= d.ended {
+			return d
+		}
+	}
+	return w.deploy
 }
 
 // ranWith reports whether a command of an application has had a result with a word, up to a time.
