@@ -143,6 +143,23 @@ func TestG16_LastGoodValueLeavesAllFilesOfATemplate(t *testing.T) {
 	}
 }
 
+func TestG16_SlowTemplateDropsItsLastGoodValueAsSoonAsAQuickOne(t *testing.T) {
+	from := source(t, listsApp)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRenderer(t, from)
+		r.check, r.store.lag = refusesBad, 2*pollEvery
+		r.store.write("/app/a", mark)
+		old := r.version()
+		r.restart()
+		time.Sleep(5 * r.store.lag)
+		r.want("at first", old, "out")
+		r.store.write("/app/a", "next")
+		time.Sleep(r.store.lag)
+		r.settle()
+		r.want("after the next text", old)
+	})
+}
+
 func TestG16_TemplateNamesFilesThatItCannotUpdate(t *testing.T) {
 	from := source(t, listsApp)
 	for _, suffix := range []string{"-good", "-ttl", "-text"} {

@@ -21,6 +21,7 @@ import (
 type absentStore struct {
 	*fakeStore
 	away atomic.Bool
+	lag  time.Duration // of each view
 }
 
 // beatingStore is an absentStore whose values have no history, unless it says that all extend their predecessors.
@@ -51,6 +52,7 @@ func (s *absentStore) View(ctx context.Context, fn func(Reader) error) (string, 
 	if s.away.Load() {
 		return "", errors.New("no agent")
 	}
+	time.Sleep(s.lag)
 	return s.fakeStore.View(ctx, fn)
 }
 

@@ -137,9 +137,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	} else if err := reached(mirror.Change{}); err != nil {
 		return cause, err
 	}
-	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
+	rest := 20 * r.took // before a poll leads to the next rendering: what cannot be rendered may take long to say so
 	if r.searching {
-		every = pollEvery
+		rest = 0
 	}
 	askAfter := askKeepMin
 	var askKeep <-chan time.Time
@@ -149,7 +149,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	good := r.good
 	polls := r.failure() != nil || r.denials.first != nil // a right comes back without an event
 	for {
-		s.work.Allow(every)
+		s.work.Allow(pollEvery)
 		select {
 		case <-s.expiring.released:
 			return cause, nil
@@ -174,7 +174,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				err = errors.New("the watch ended")
 			}
 			return cause, err
-		case <-pause.Beat(every):
+		case <-pause.Beat(pollEvery):
 			before := good
 			good = s.goodText()
 			if good != before {
@@ -185,7 +185,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 					"template", s.o.From, "error", err)
 			}
 			s.dropEditions() // a text may have proved good without a pass of the mirror
-			if polls || r.Used.filesChanged() {
+			if time.Since(r.at) >= rest && (polls || r.Used.filesChanged()) {
 				return cause, nil
 			}
 			if good != before && !slices.Equal(s.onlyIn(good, r), r.goodKeys) {
