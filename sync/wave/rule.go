@@ -18,6 +18,11 @@ const (
 // AskHeld is how often a host asks about a change that is held, and how often it asks its guide.
 const AskHeld = 15 * time.Second
 
+// askTrying returns how soon a host is asked again that has been trying a change for some time.
+func askTrying(since time.Duration) time.Duration {
+	return min(max(since/4, time.Second), 5*time.Second)
+}
+
 // state is another host that takes part, as the asking one sees it.
 type state struct {
 	id      ID
@@ -132,7 +137,7 @@ func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	case room:
 		return Verdict{Take: true}
 	case t.trying != nil && t.trying.kind == Tries:
-		return Verdict{Again: min(max(t.trying.since/4, time.Second), 5*time.Second), Who: t.trying.id, Why: progress.WaitTrying.String()}
+		return Verdict{Again: askTrying(t.trying.since), Who: t.trying.id, Why: progress.WaitTrying.String()}
 	case t.trying != nil:
 		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: progress.WaitSoaking.String()}
 	case t.absent != nil:

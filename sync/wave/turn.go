@@ -187,6 +187,9 @@ func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
 		v.Obstacle = t.blockerOf(now, h, v.Step)
+		if v.Held && h.answer.Kind == Tries && !h.away { // its refusal may be about to end
+			v.Again = min(v.Again, askTrying(h.held()))
+		}
 	}
 	if v.Take && v.Step == 1 && t.Follows() && len(t.roll) == 0 {
 		t.roll = t.callRoll(now)

@@ -17,3 +17,18 @@ func TestG14_HostThatCouldNotWriteIsAskedAgainBeforeAnotherGoesFirst(t *testing.
 		t.Error("two hosts try the change")
 	}
 }
+
+func TestHostThatHasRefusedIsAskedAgainSoonWhileItTries(t *testing.T) {
+	t.Parallel()
+	other, now := ID{1}, time.Now()
+	turn := NewTurn(Steps{"1", "all"}, holdFor, ID{2})
+	for i, c := range []struct {
+		kind  Kind
+		again time.Duration
+	}{{Refused, AskHeld}, {Tries, time.Second}, {Refused, AskHeld}} {
+		ask := func([]ID) map[ID]Answer { return map[ID]Answer{other: {Kind: c.kind}} }
+		if v := turn.Look(now.Add(time.Duration(i)*AskHeld), "change", []ID{other}, ask); !v.Held || v.Again != c.again {
+			t.Errorf("after answer %d: %+v, want it held, and the next look after %v", i+1, v, c.again)
+		}
+	}
+}
