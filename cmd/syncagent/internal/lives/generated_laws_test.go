@@ -204,6 +204,8 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(expiredMeanwhile)
 	case d.isRollout() && strings.Contains(errorLine.FindString(d.result.stderr), "held back") && h.repairsOnlyStoppedText(d):
 		h.excuse(onlyStoppedText)
+	case d.isRollout() && h.namesAnotherThanTheFailingHolder(d):
+		h.excuse(namedBeforeHolder)
 	default:
 		h.breach("truth", "a good change among healthy hosts has exit code %d: %s", code, errorLine.FindString(d.result.stderr))
 	}
@@ -214,6 +216,15 @@ func (h *history) repairsOnlyStoppedText(d *deploy) bool {
 	return slices.ContainsFunc(d.before.bad(), func(p string) bool {
 		_, replaced := d.change[p]
 		return replaced && slices.ContainsFunc(h.apps(), func(a *app) bool { return a.follows(d.before, p) && !a.follows(h.atRest, p) })
+	})
+}
+
+// namesAnotherThanTheFailingHolder reports whether the named first host of a rollout has waited for the lock of a host that runs a bad value.
+func (h *history) namesAnotherThanTheFailingHolder(d *deploy) bool {
+	first, _, _ := strings.Cut(d.steps, ",")
+	return slices.ContainsFunc(h.apps(), func(a *app) bool {
+		runsBad := slices.ContainsFunc(d.before.bad(), func(p string) bool { return lastRun(d.runs, a, "restart").has(d.before[p]) })
+		return runsBad && strings.Contains(errorLine.FindString(d.result.stderr), first+" is not done: "+a.node.name+" blocks the restart lock")
 	})
 }
 
@@ -323,12 +334,19 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 		h.excuse(joinedAtOnce)
 	case takenBack && is(networkCut.is):
 		h.excuse(keepsNewFiles)
-	case takenBack && is(appsDead.is) && a.isTemplate():
+	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, d.began):
 		h.excuse(oldTextRefused)
 	default:
 		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
 	}
 	return ""
+}
+
+// hasRefusedText reports whether a command of an application has failed with some files since a time.
+func (h *history) hasRefusedText(a *app, files fileTree, since time.Duration) bool {
+	return slices.ContainsFunc(h.book.all(), func(r appRun) bool {
+		return r.app == a.String() && r.at >= since && r.result == "failed" && slices.Equal(r.words, files.words())
+	})
 }
 
 // hasRefused reports whether a command has failed with a bad word of a deploy, so that the settings promise the old files.

@@ -49,8 +49,10 @@ var (
 		"no connected host uses a changed path and may read the whole prefix")
 	keepsNewFiles = stated("an unreachable host keeps the files of a rollout", "docs/mirror-rules.md",
 		"That host keeps the new files until it reconnects")
-	oldTextRefused = stated("a dead application refuses the old text of a template", "docs/mirror-rules.md",
+	oldTextRefused = stated("a command refuses the old text of a template", "docs/mirror-rules.md",
 		"A rollout is rolled back | Forced | No waves, but commands can refuse the text")
+	namedBeforeHolder = stated("a repair by a rollout names another host than the failing holder of the lock", "docs/restart-lock.md",
+		"A rollout whose first step names another host waits for the lock until that step times out")
 	lockConfirmed = stated("mirror confirm skips the lock and the check", "docs/reference.md",
 		"On this host, the next run skips its restart lock")
 	expirySkipsCheck = stated("an expiry skips the check", "docs/restart-lock.md",
