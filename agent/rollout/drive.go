@@ -339,17 +339,24 @@ func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string
 	return names, waits, err
 }
 
-// readers is hosts for the values of the rollout. It notes the answer. A host that has passed stays so while it lags: each heartbeat is
-// a new value, and would otherwise restart the hold.
+// readers is hosts for the values of the rollout. It notes the answer.
+//
+// Each heartbeat is a new value, so a host that was reached keeps its state while it lags. One that has passed would otherwise restart the
+// hold. One that has not would count as absent, and hold up nobody; it does so only if it still lags after readyWait.
 func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready bool, err error) {
 	hosts, ready, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
 	if err != nil {
 		return nil, false, err
 	}
 	for i, h := range hosts {
-		passed := func(before Host) bool { return before.ID == h.ID && before.Done }
-		if h.lags() && slices.Contains(s.Hosts, h.ID) && slices.ContainsFunc(d.asked, passed) {
-			hosts[i].Known, hosts[i].Able, hosts[i].Done = true, true, true
+		if !h.lags() || !slices.Contains(s.Hosts, h.ID) {
+			continue
+		}
+		stands := func(before Host) bool {
+			return before.ID == h.ID && (before.Done || before.Able && time.Since(s.Seen) < readyWait)
+		}
+		if at := slices.IndexFunc(d.asked, stands); at >= 0 {
+			hosts[i] = d.asked[at]
 		}
 	}
 	d.asked, d.without = hosts, nil

@@ -159,19 +159,31 @@ func slowToStore(h *host, name string, answers func() int) transport {
 			return response, err
 		}
 		left--
-		body, err := io.ReadAll(response.Body)
-		answer := &apiv1.RolloutResponse{}
-		must(h.t, errors.Join(err, response.Body.Close(), proto.Unmarshal(body, answer)))
-		for _, one := range answer.GetHosts() {
-			if one.GetName() == name && one.GetStored() > 0 {
-				one.Stage, one.Stored = apiv1.Stage_STAGE_UNSPECIFIED, one.GetStored()-1
-			}
-		}
-		body, err = proto.Marshal(answer)
-		response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-		response.Header.Del("Content-Length")
-		return response, err
+		editProgress(h.t, response, name, lackNewestWrite)
+		return response, nil
 	}
+}
+
+func lackNewestWrite(p *apiv1.HostProgress) {
+	if p.GetStored() > 0 {
+		p.Stage, p.Stored = apiv1.Stage_STAGE_UNSPECIFIED, p.GetStored()-1
+	}
+}
+
+// editProgress changes what an answer to KV.Rollout says about one host.
+func editProgress(t *testing.T, response *http.Response, name string, edit func(*apiv1.HostProgress)) {
+	body, err := io.ReadAll(response.Body)
+	answer := &apiv1.RolloutResponse{}
+	must(t, errors.Join(err, response.Body.Close(), proto.Unmarshal(body, answer)))
+	for _, one := range answer.GetHosts() {
+		if one.GetName() == name {
+			edit(one)
+		}
+	}
+	body, err = proto.Marshal(answer)
+	must(t, err)
+	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	response.Header.Del("Content-Length")
 }
 
 // release returns a directory in which every file is new. It has some parts bad, and lacks one.

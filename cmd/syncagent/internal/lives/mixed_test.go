@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
@@ -216,6 +217,23 @@ func TestG13_HostThatIsSlowToStore(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestG13_HeartbeatEndsNoStepThatWaitsForAHost(t *testing.T) {
+	withMixedFleet(t, alike("web", 2, webConf), "web", func(f *mixedFleet) {
+		lagging := slowToStore(f.depot, "web2", func() int { return 1 })
+		neverDone := func(r *http.Request) (*http.Response, error) {
+			response, err := lagging(r)
+			if err == nil && callOf(r) == "KV.Rollout" {
+				editProgress(f.t, response, "web2", func(p *apiv1.HostProgress) { p.Stage = min(p.GetStage(), apiv1.Stage_STAGE_MIRRORED) })
+			}
+			return response, err
+		}
+		r := <-f.depot.begin(transport(neverDone), append(rollOut(f.release("", ""), "all"), "--hold", "0s", "--step-timeout", "2m")...)
+		if r.code == cli.ExitOK || !strings.Contains(r.stderr, "took longer than 2m0s: web2 is not done") {
+			f.t.Error(r)
+		}
+	})
 }
 
 // Earlier releases are asked about each file, and a host that is off must not delay each of these questions.
