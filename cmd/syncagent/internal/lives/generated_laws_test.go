@@ -150,6 +150,9 @@ func (h *history) unfinished() string {
 		if len(n.connected()) < len(h.members())-1 {
 			return n.name + " is not connected to all hosts"
 		}
+		if n.mayRead("/") && !isShown(h.stock, n.tree()) { // the operator may work there next
+			return n.name + " lacks a value"
+		}
 	}
 	return ""
 }
@@ -202,7 +205,7 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(noMirror)
 	case failedAtTheEnd && slices.ContainsFunc(d.change.paths(), func(p string) bool { return h.stock[p].hasExpired(d.ended) }):
 		h.excuse(expiredMeanwhile)
-	case d.isRollout() && strings.Contains(errorLine.FindString(d.result.stderr), "held back") && h.repairsOnlyStoppedText(d):
+	case d.isRollout() && h.repairsOnlyStoppedText(d):
 		h.excuse(onlyStoppedText)
 	case d.isRollout() && h.namesAnotherThanTheFailingHolder(d):
 		h.excuse(namedBeforeHolder)
@@ -211,11 +214,20 @@ func (h *history) requireTruth(d *deploy) {
 	}
 }
 
-// repairsOnlyStoppedText reports whether a deploy replaces a bad value that a template's last good text does not read, but its new one.
+// repairsOnlyStoppedText reports whether a rollout has failed on a template whose new text reads a bad value that the rollout replaces,
+// while its last good text has no word of that path.
 func (h *history) repairsOnlyStoppedText(d *deploy) bool {
-	return slices.ContainsFunc(d.before.bad(), func(p string) bool {
-		_, replaced := d.change[p]
-		return replaced && slices.ContainsFunc(h.apps(), func(a *app) bool { return a.follows(d.before, p) && !a.follows(h.atRest, p) })
+	why := errorLine.FindString(d.result.stderr)
+	replaced := those(d.before.bad(), func(p string) bool { return slices.Contains(d.change.paths(), p) })
+	return slices.ContainsFunc(h.apps(), func(a *app) bool {
+		heldBack := strings.Contains(why, a.node.name+": ") && strings.Contains(why, "held back")
+		if !a.branches || !heldBack && !strings.Contains(why, a.node.name+" is not done") {
+			return false
+		}
+		lastGood := h.wordsIn([]byte(d.files[a]["conf"]))
+		return slices.ContainsFunc(replaced, func(p string) bool {
+			return a.follows(d.before, p) && !slices.ContainsFunc(lastGood, func(w *word) bool { return w.path == p })
+		})
 	})
 }
 
