@@ -187,7 +187,8 @@ func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
 		v.Obstacle = t.blockerOf(now, h, v.Step)
-		if v.Held && h.answer.Kind == Tries && !h.away { // its refusal may be about to end
+		retries := h.refusal.Refused && h.answer.Kind == Tries && h.at.Equal(now)
+		if v.Held && retries && !t.Follows() { // its refusal may be about to end; in a large network, too many hosts would ask
 			v.Again = min(v.Again, askTrying(h.held()))
 		}
 	}
