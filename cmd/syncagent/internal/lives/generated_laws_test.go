@@ -226,7 +226,7 @@ func (h *history) repairsOnlyStoppedText(d *deploy) bool {
 		}
 		lastGood := h.wordsIn([]byte(d.files[a]["conf"]))
 		return slices.ContainsFunc(replaced, func(p string) bool {
-			return a.follows(d.before, p) && !slices.ContainsFunc(lastGood, func(w *word) bool { return w.path == p })
+			return a.follows(d.before, p) && a.follows(d.after(), p) && len(lastGood) > 0 && !slices.ContainsFunc(lastGood, func(w *word) bool { return w.path == p })
 		})
 	})
 }
@@ -236,7 +236,7 @@ func (h *history) namesAnotherThanTheFailingHolder(d *deploy) bool {
 	first, _, _ := strings.Cut(d.steps, ",")
 	return slices.ContainsFunc(h.apps(), func(a *app) bool {
 		runsBad := slices.ContainsFunc(d.before.bad(), func(p string) bool { return lastRun(d.runs, a, "restart").has(d.before[p]) })
-		return runsBad && strings.Contains(errorLine.FindString(d.result.stderr), first+" is not done: "+a.node.name+" blocks the restart lock")
+		return runsBad && strings.Contains(errorLine.FindString(d.result.stderr), ": "+first+" is not done: "+a.node.name+" blocks the restart lock")
 	})
 }
 
@@ -346,7 +346,7 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 		h.excuse(joinedAtOnce)
 	case takenBack && is(networkCut.is):
 		h.excuse(keepsNewFiles)
-	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, d.began):
+	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, has):
 		h.excuse(oldTextRefused)
 	default:
 		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
@@ -354,10 +354,12 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 	return ""
 }
 
-// hasRefusedText reports whether a command of an application has failed with some files since a time.
-func (h *history) hasRefusedText(a *app, files fileTree, since time.Duration) bool {
-	return slices.ContainsFunc(h.book.all(), func(r appRun) bool {
-		return r.app == a.String() && r.at >= since && r.result == "failed" && slices.Equal(r.words, files.words())
+// hasRefusedText reports whether a command of an application has failed with one text after it first ran with the text that it has now.
+func (h *history) hasRefusedText(a *app, refused, present fileTree) bool {
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() })
+	came := slices.IndexFunc(runs, func(r appRun) bool { return slices.Equal(r.words, present.words()) })
+	return came >= 0 && slices.ContainsFunc(runs[came:], func(r appRun) bool {
+		return r.result == "failed" && slices.Equal(r.words, refused.words())
 	})
 }
 
