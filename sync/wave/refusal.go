@@ -61,6 +61,13 @@ func (t *Turn) leavesItHere(h *host) bool {
 	return o.blames() && o.Host == t.self
 }
 
+// keepsWaitingForThisHost reports whether a host has had time to learn that it is to go first, and still waits for this one. It learns
+// that only about the change that it asks about, which may be a part of the one that waits here.
+func (t *Turn) keepsWaitingForThisHost(h *host) bool {
+	o := h.answer.Obstacle
+	return o.Host == t.self && !o.blames() && h.held() >= before
+}
+
 // blockerOf returns what others should know of the host that a change waits for, which may be nothing.
 func (t *Turn) blockerOf(now time.Time, h *host, step int) (o Blocker) {
 	if h.refusal.Refused || !h.away {
@@ -111,6 +118,8 @@ func (t *Turn) refuser(now time.Time, h *host, s state) (state, bool) {
 		s.fault, s.lost = o.Fault, true
 		return s, o.Grounds != progress.FailureCheck // no service has loaded what a check refused
 	case s.kind == Waits && t.leavesItHere(h) && compare(t.self, h.id) < 0: // both have refused it, and would wait for each other
+		s.idle = true
+	case s.kind == Waits && t.keepsWaitingForThisHost(h):
 		s.idle = true
 	default:
 		s.kind = Tries

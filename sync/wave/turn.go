@@ -76,6 +76,8 @@ type about struct {
 	hadNews    bool      // one of its answers had News
 	refusal    Blocker   // it refused the change, and has not been healthy since
 	blamed     time.Time // when that became known here
+
+	askedUnconnected bool // so if it takes no part, the reason may be that it had announced its stop
 }
 
 // NewTurn returns the Turn of the host self.

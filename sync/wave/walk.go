@@ -88,11 +88,12 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, window []*ho
 	var ids []ID
 	for _, h := range window {
 		connected := h.connected.Equal(now)
+		isBack := connected && (h.away || h.notParticipating && h.askedUnconnected) && h.asked.Before(now)
 		switch {
 		case !connected && !h.member:
 			h.away = true
-		case connected && h.away && h.asked.Before(now), t.due(now, h, len(window), thorough):
-			h.asked, h.away = now, h.away && !connected
+		case isBack, t.due(now, h, len(window), thorough):
+			h.asked, h.away, h.askedUnconnected = now, h.away && !connected, !connected
 			h.firstAsked = cmp.Or(h.firstAsked, now)
 			ids = append(ids, h.id)
 		}

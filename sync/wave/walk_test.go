@@ -32,3 +32,36 @@ func TestHostThatHasRefusedIsAskedAgainSoonWhileItTries(t *testing.T) {
 		}
 	}
 }
+
+func TestG14_HostThatWasStoppedIsAskedAgainOnceItIsBack(t *testing.T) {
+	t.Parallel()
+	other, now := ID{1}, time.Now()
+	turn := NewTurn(Steps{"1", "all"}, holdFor, ID{2})
+	turn.Members([]ID{other})
+	look := func(after time.Duration, a Answer, connected ...ID) Verdict {
+		return turn.Look(now.Add(after), "change", connected, func([]ID) map[ID]Answer { return map[ID]Answer{other: a} })
+	}
+	look(0, Answer{Kind: NotParticipating})
+	if v := look(settle, Answer{Kind: Tries}, other); v.Take {
+		t.Error("two hosts try the change")
+	}
+}
+
+func TestHostStopsLeavingARepairToOneThatWaitsForIt(t *testing.T) {
+	t.Parallel()
+	self, refuser, now := ID{1}, ID{2}, time.Now()
+	for obstacle, takes := range map[Blocker]bool{{Host: self}: true, {}: false} {
+		turn := NewTurn(Steps{"1", "all"}, holdFor, self)
+		turn.Recall(Blocker{Host: refuser, Refused: true, Earlier: true})
+		look := func(after time.Duration) Verdict {
+			a := Answer{Kind: Waits, Queued: true, Obstacle: obstacle}
+			return turn.Look(now.Add(after), "change", []ID{refuser}, func([]ID) map[ID]Answer { return map[ID]Answer{refuser: a} })
+		}
+		if look(0).Take || look(before-time.Second).Take {
+			t.Errorf("with %+v, the host that refused gets no time to go first", obstacle)
+		}
+		if v := look(before); v.Take != takes {
+			t.Errorf("with %+v: %+v, want to take it: %v", obstacle, v, takes)
+		}
+	}
+}
