@@ -47,7 +47,7 @@ func (p Pending) is(files map[string]Planned) bool {
 
 // Gate is where a change waits until somebody decides about it. It outlives the sessions of a mirror.
 type Gate struct {
-	Changed chan struct{} // receives after Pending has other files, or they were refused
+	Changed chan struct{} // receives after Pending has other files or values, or they were refused
 	Aside   *Gate         // for the values that are set aside, by the source's paths; it has no Aside of its own
 	decided chan struct{}
 
@@ -67,6 +67,7 @@ type Gate struct {
 	turns   valueSet           // see Release
 	lifted  valueSet           // see LiftHolds
 	top     Values             // see IsLeaving
+	madeOf  string             // of the planned text
 	planned func() Values      // see HasPlanned; nil: no plan was about a composed file
 }
 
@@ -116,7 +117,10 @@ func (g *Gate) IsLeaving(path string) bool {
 func (g *Gate) setPlanned(madeOf string, top Values) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.top = top
+	if madeOf != g.madeOf && len(g.pending.Files) > 0 { // the waves judge its values, even if the text is the same
+		pause.Wake(g.Changed)
+	}
+	g.top, g.madeOf = top, madeOf
 	g.planned = sync.OnceValue(func() Values { return ParseValues(madeOf) }) // about most plans, nobody asks
 }
 
