@@ -124,10 +124,10 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	}
 	a, _, err := s.weigh(asked, mirrors)
 	if err == nil {
-		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves())
+		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves(), s.waves.place(asker))
 	}
 	if err == nil {
-		a.Answer, err = s.withRepairs(a.Answer, change)
+		a.Answer, err = s.withRepairs(a.Answer, change, slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))))
 	}
 	if err != nil {
 		return nil, err
@@ -167,11 +167,19 @@ func (s *Set) weigh(q inquiry, mirrors []state) (a reply, refuser *state, err er
 	return a, refuser, nil
 }
 
+// waitsFor returns a test for the mirrors whose change waits for a host to go first, and is not stopped.
+func waitsFor(host wave.ID) func(state) bool {
+	return func(m state) bool { return m.gate.last.blocker.Host == host && !m.gate.last.Held }
+}
+
 // weighOtherParts adds to the answer about a change what has become of its writes in the mirrors that have none of its paths.
-func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors []state, steps []string) (wave.Answer, error) {
+func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors []state, steps []string, asker wave.ID) (wave.Answer, error) {
 	others := slices.DeleteFunc(slices.Clone(mirrors), func(m state) bool {
 		return slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored })
 	})
+	if own.Kind == wave.Healthy { // else both hosts would wait for the part that the other one has yet to run
+		others = slices.DeleteFunc(others, waitsFor(asker))
+	}
 	if slices.ContainsFunc(others, func(m state) bool { return m.gate.FailsAt != "" }) { // the change may have replaced its part of that write
 		skips, err := skippedBy(s.o.Store, change)
 		if err != nil {

@@ -233,7 +233,7 @@ func (q inquiry) atGate(g *gateState) outcome {
 	b := g.last.blocker
 	switch {
 	case g.last.unused:
-		return untested
+		return unwritten
 	case !b.Refused, slices.ContainsFunc(q.change, func(p mirror.Planned) bool { return p.Path == b.Path }):
 		return queued
 	case q.stored[b.Path].version != g.queued[b.Path]:

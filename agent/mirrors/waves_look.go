@@ -75,7 +75,12 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 			brief: why.Brief(), blocker: v.Obstacle, passed: passed, stoppedBy: v.Obstacle,
 		}
 	}
-	d = g.withOtherGates(d, v, slices.Concat(awaited, skips)).withLock(lock)
+	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
+	if d.Take && g.turnWasUnused { // other hosts have stopped counting this one, and may be released at this same moment
+		d.Turn = mirror.Turn{Why: progress.WaitJustCome.String()}
+	}
+	g.turnWasUnused = d.unused
+	d = d.withLock(lock)
 	if d.Take || d.Held {
 		g.noteSuspensions(awaited, d)
 		g.waitsSince = time.Time{}

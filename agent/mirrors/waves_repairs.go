@@ -79,9 +79,12 @@ func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart)
 	return parts
 }
 
-// withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier.
-func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned) (wave.Answer, error) {
-	if a.Kind != wave.NotParticipating || a.Queued || a.Grounds != 0 {
+// withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier. A host that
+// has the change itself ends its refusal by passing it. It cannot while it waits for the asking host, so that one is told at once.
+func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned, waitsForAsker bool) (wave.Answer, error) {
+	takesNoPart := a.Kind == wave.NotParticipating && !a.Queued && a.Grounds == 0
+	comesLater := a.Kind == wave.Waits && a.Queued && waitsForAsker
+	if !takesNoPart && !comesLater {
 		return a, nil
 	}
 	parts := s.waves.memory.refusedParts(change)
