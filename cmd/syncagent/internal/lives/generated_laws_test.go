@@ -91,32 +91,16 @@ func (h *history) requireProgress() {
 	if h.healthy() {
 		limit = healthyRecovery
 	}
-	objection := func() string {
+	left := h.await(limit, func() string {
 		h.confirmRemovals()
 		return h.unfinished()
-	}
-	left := h.await(limit, objection)
-	if left != "" && h.healthy() && h.twoWaitForEachOther() {
-		h.excuse(crossedParts)
-		limit += 5 * time.Minute
-		left = h.await(5*time.Minute, objection)
-	}
+	})
 	h.requireSpread()
 	h.requireLock()
 	if left != "" {
 		h.breach("progress", "after %v, %s", limit, left)
 	}
 	h.book.note("the fleet is at rest")
-}
-
-// twoWaitForEachOther reports whether the status of each of two hosts says that the other one is trying a change.
-func (h *history) twoWaitForEachOther() bool {
-	waitsFor := func(n, other *node) bool {
-		return strings.Contains(n.try("status").stdout, "waits for its turn: "+other.name+" is trying it")
-	}
-	return slices.ContainsFunc(h.members(), func(n *node) bool {
-		return slices.ContainsFunc(h.members(), func(other *node) bool { return waitsFor(n, other) && waitsFor(other, n) })
-	})
 }
 
 // unfinished says why the fleet is not at rest.

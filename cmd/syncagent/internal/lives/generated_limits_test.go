@@ -27,15 +27,13 @@ var (
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
 	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
-	crossedParts = stated("two hosts have each run another part of a write", "docs/mirror-rules.md",
-		"Each of the two hosts then says that the other is trying it, and they continue after five minutes")
 	joinedAtOnce = stated("a host joined before the others had noticed a write", "docs/rollouts.md",
 		"A new host that starts within a second of a write may get it untested")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads", "docs/rollouts.md",
 		"A rollout cannot repair a value that only the stopped text of a template reads")
-	uncovered = stated("a rollout has uncovered a stopped value", "docs/rollouts.md",
+	uncovered = stated("a later change has uncovered a stopped value", "docs/rollouts.md",
 		"If it removes an override or flips a switch, its hosts get the value behind it, even one that another host has refused")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")

@@ -106,6 +106,8 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 		switch {
 		case by != w.deploy && canary.at < by.began:
 			h.excuse(uncovered)
+		case by != w.deploy && by.reachesBySteps(l.node) && h.mayTakeTogether(canary.app, w.deploy, by): // it had the word from that write
+			h.excuse(uncovered)
 		case h.wasUnreachable(w, canary, l):
 			h.excuse(canaryUnreachable)
 		case h.wasUnhealthy(w, canary, l):
@@ -116,12 +118,13 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	}
 }
 
-// broughtBy returns the deploy that has put a word into the files of a load. That is the one that wrote it, unless the steps of a later
-// rollout have uncovered it.
+// broughtBy returns the deploy that has put a word into the files of a load. That is the one that wrote it, unless a later one has
+// uncovered it.
 func (h *history) broughtBy(w *word, l load) *deploy {
 	for _, d := range h.deploys[slices.Index(h.deploys, w.deploy)+1:] {
 		uncovers := !l.showsWord(d.before, w) && l.showsWord(d.after(), w)
-		if uncovers && d.reachesBySteps(l.node) && d.began <= l.at && l.at <= d.ended {
+		inItsStep := d.reachesBySteps(l.node) && l.at <= d.ended
+		if uncovers && d.began <= l.at && (d.stored || inItsStep) {
 			return d
 		}
 	}

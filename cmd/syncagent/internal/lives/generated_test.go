@@ -47,21 +47,39 @@ func TestGeneratedDeploys(t *testing.T) {
 	}
 	t.Cleanup(func() { t.Log(seen) })
 	for seed := first; seed < first+*seedCount; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			today := time.Now()
-			bubble.Test(t, func(t *testing.T) {
-				time.Sleep(time.Until(today)) // virtual time begins in 2000, and the kernel would date all files far in its future
-				e := newEstate(t, seed, seen)
-				if !slices.ContainsFunc(e.features, func(f string) bool { return strings.Contains(f, *deployFeature) }) {
-					t.Skip("the fleet lacks the feature")
-				}
-				for _, feature := range e.features {
-					seen.add("feature", feature)
-				}
-				newHistory(e).unfold()
-			})
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { judgeSeed(t, seed, seen) })
 	}
+}
+
+// Each of these seeds has a rare meeting of features that one rule is for. A change to the generator's choices makes other fleets of
+// them: then take that rule out, and look for a new seed that fails.
+func TestG14_RareMeetingsOfGeneratedDeploys(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	for name, seed := range map[string]uint64{
+		"a repaired host waits for the one that it has stopped":    993363,
+		"two hosts have each run another part of a write":          993623,
+		"hosts that could not use their turn are released at once": 993771,
+		"a repair leaves the stopped text of a template the same":  993304,
+	} {
+		t.Run(name, func(t *testing.T) { judgeSeed(t, seed, tally{}) })
+	}
+}
+
+// judgeSeed lets the history of a seed happen to its fleet.
+func judgeSeed(t *testing.T, seed uint64, seen tally) {
+	today := time.Now()
+	bubble.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(today)) // virtual time begins in 2000, and the kernel would date all files far in its future
+		e := newEstate(t, seed, seen)
+		if !slices.ContainsFunc(e.features, func(f string) bool { return strings.Contains(f, *deployFeature) }) {
+			t.Skip("the fleet lacks the feature")
+		}
+		for _, feature := range e.features {
+			seen.add("feature", feature)
+		}
+		newHistory(e).unfold()
+	})
 }
 
 // tally counts how often each feature, event and exception occurred. It shows what a run that passes has really tested.
