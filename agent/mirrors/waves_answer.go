@@ -127,7 +127,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves(), s.waves.place(asker))
 	}
 	if err == nil {
-		a.Answer, err = s.withRepairs(a.Answer, change, slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))))
+		a.Answer, err = s.withRepairs(a.Answer, change, mirrors, s.waves.place(asker))
 	}
 	if err != nil {
 		return nil, err
@@ -140,7 +140,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	m.Passed = a.passed
 	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
 	if follower := q.GetFollower(); follower != nil {
-		m.Signature = s.waves.sign(m, digest, follower)
+		if !slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))) { // else the answer may hold only for the asker
+			m.Signature = s.waves.sign(m, digest, follower)
+		}
 		m.News = s.waves.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
 	}
 	return m, nil

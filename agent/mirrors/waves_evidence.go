@@ -19,7 +19,7 @@ type outcome uint8
 
 const (
 	untested  outcome = iota // it has not tried it in its waves, and will not
-	unwritten                // it has had its turn, and no command has seen the file
+	unwritten                // it has had its turn or cannot use it, and no command has seen the file
 	behind                   // it has not come to it yet
 	queued                   // it waits at the gate
 	trying

@@ -81,9 +81,10 @@ func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart)
 
 // withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier. A host that
 // has the change itself ends its refusal by passing it. It cannot while it waits for the asking host, so that one is told at once.
-func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned, waitsForAsker bool) (wave.Answer, error) {
-	takesNoPart := a.Kind == wave.NotParticipating && !a.Queued && a.Grounds == 0
-	comesLater := a.Kind == wave.Waits && a.Queued && waitsForAsker
+func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned, mirrors []state, asker wave.ID) (wave.Answer, error) {
+	cannotUseTurn := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.last.unused })
+	takesNoPart := a.Kind == wave.NotParticipating && (!a.Queued || cannotUseTurn) && a.Grounds == 0
+	comesLater := a.Kind == wave.Waits && a.Queued && !a.Obstacle.Refused && slices.ContainsFunc(mirrors, waitsFor(asker))
 	if !takesNoPart && !comesLater {
 		return a, nil
 	}

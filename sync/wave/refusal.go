@@ -8,7 +8,8 @@ import (
 )
 
 // Every write after a refusal makes a new change, which may be the repair. It may also leave the fault in place, so the host that
-// refused goes first with it. If that host is off or its service is down, another one goes first.
+// refused goes first with it. Another one goes first if that host is off, if its service is down, or if it keeps
+// waiting for the other one.
 //
 // A host may be in that state because of the change. So may a host that vanishes with it, or whose command fails with the old files
 // too. Such a host is lost. One lost host is replaced; two hold the change, which would otherwise take down one host after the other.
@@ -65,7 +66,7 @@ func (t *Turn) leavesItHere(h *host) bool {
 // that only about the change that it asks about, which may be a part of the one that waits here.
 func (t *Turn) keepsWaitingForThisHost(h *host) bool {
 	o := h.answer.Obstacle
-	return o.Host == t.self && !o.blames() && h.held() >= before
+	return o.Host == t.self && !o.blames() && h.at.Sub(h.blockedSince) >= before
 }
 
 // blockerOf returns what others should know of the host that a change waits for, which may be nothing.

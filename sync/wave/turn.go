@@ -77,7 +77,8 @@ type about struct {
 	refusal    Blocker   // it refused the change, and has not been healthy since
 	blamed     time.Time // when that became known here
 
-	askedUnconnected bool // so if it takes no part, the reason may be that it had announced its stop
+	askedUnconnected bool      // so if it takes no part, the reason may be that it had announced its stop
+	blockedSince     time.Time // the first answer that named its present obstacle
 }
 
 // NewTurn returns the Turn of the host self.
@@ -239,6 +240,9 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	}
 	if h.at.IsZero() || h.answer.Kind != a.Kind {
 		h.first, h.passive = now, false
+	}
+	if h.at.IsZero() || h.answer.Obstacle.Host != a.Obstacle.Host {
+		h.blockedSince = now
 	}
 	h.answer, h.at, h.seen, h.notParticipating, h.suspect = a, now, now, a.Kind == NotParticipating, false
 	h.hadNews = h.hadNews || a.News != nil
