@@ -330,7 +330,7 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 		h.excuse(joinedAtOnce)
 	case takenBack && is(networkCut.is):
 		h.excuse(keepsNewFiles)
-	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, has):
+	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, has, d.began):
 		h.excuse(oldTextRefused)
 	default:
 		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
@@ -339,8 +339,9 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 }
 
 // hasRefusedText reports whether a command of an application has failed with one text after it first ran with the text that it has now.
-func (h *history) hasRefusedText(a *app, refused, present fileTree) bool {
-	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() })
+// It looks at the runs since a time.
+func (h *history) hasRefusedText(a *app, refused, present fileTree, since time.Duration) bool {
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() && r.at >= since })
 	came := slices.IndexFunc(runs, func(r appRun) bool { return slices.Equal(r.words, present.words()) })
 	return came >= 0 && slices.ContainsFunc(runs[came:], func(r appRun) bool {
 		return r.result == "failed" && slices.Equal(r.words, refused.words())

@@ -34,7 +34,7 @@ var (
 	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads", "docs/rollouts.md",
 		"A rollout cannot repair a value that only the stopped text of a template reads")
 	uncovered = stated("a later change has uncovered a stopped value", "docs/rollouts.md",
-		"If it removes an override or flips a switch, its hosts get the value behind it, even one that another host has refused")
+		"If it removes an override or flips a switch, another host can load the value behind it, although one has refused it")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
 	namedByRollout = stated("a rollout names a host on which it has not seen its change", "docs/rollouts.md",

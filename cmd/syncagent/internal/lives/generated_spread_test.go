@@ -106,7 +106,7 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 		switch {
 		case by != w.deploy && canary.at < by.began:
 			h.excuse(uncovered)
-		case by != w.deploy && by.reachesBySteps(l.node) && h.mayTakeTogether(canary.app, w.deploy, by): // it had the word from that write
+		case by != w.deploy && by.reachesBySteps(l.node) && h.hadYetToTake(canary, w.deploy): // it has not had the word from the rollout
 			h.excuse(uncovered)
 		case h.wasUnreachable(w, canary, l):
 			h.excuse(canaryUnreachable)
@@ -129,6 +129,15 @@ func (h *history) broughtBy(w *word, l load) *deploy {
 		}
 	}
 	return w.deploy
+}
+
+// hadYetToTake reports whether an application had not run the values of a deploy before a load.
+func (h *history) hadYetToTake(l load, d *deploy) bool {
+	text := l.wants(d.after()).words()
+	changesText := !slices.Equal(text, l.wants(d.before).words())
+	return changesText && !slices.ContainsFunc(h.book.all()[:l.index], func(r appRun) bool {
+		return r.app == l.String() && slices.Equal(r.words, text)
+	})
 }
 
 // ranWith reports whether a command of an application has had a result with a word, up to a time.
