@@ -127,7 +127,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves(), s.waves.place(asker))
 	}
 	if err == nil {
-		a.Answer, err = s.withRepairs(a.Answer, change, mirrors, s.waves.place(asker))
+		a.Answer, err = s.withRepairs(a, change, mirrors, s.waves.place(asker))
 	}
 	if err != nil {
 		return nil, err

@@ -81,14 +81,17 @@ func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart)
 
 // withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier. A host that
 // has the change itself ends its refusal by passing it. It cannot while it waits for the asking host, so that one is told at once.
-func (s *Set) withRepairs(a wave.Answer, change []mirror.Planned, mirrors []state, asker wave.ID) (wave.Answer, error) {
+func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, asker wave.ID) (wave.Answer, error) {
+	a := r.Answer
 	cannotUseTurn := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.last.unused })
 	takesNoPart := a.Kind == wave.NotParticipating && (!a.Queued || cannotUseTurn) && a.Grounds == 0
 	comesLater := a.Kind == wave.Waits && a.Queued && !a.Obstacle.Refused && slices.ContainsFunc(mirrors, waitsFor(asker))
 	if !takesNoPart && !comesLater {
 		return a, nil
 	}
-	parts := s.waves.memory.refusedParts(change)
+	// A version can be in place without counting as a pass, such as one to which a rollout has gone back. No further pass will come.
+	open := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return slices.Contains(r.passed, p.Path) })
+	parts := s.waves.memory.refusedParts(open)
 	if len(parts) == 0 {
 		return a, nil
 	}

@@ -57,10 +57,11 @@ func TestG14_RareMeetingsOfGeneratedDeploys(t *testing.T) {
 	testslow.Mark(t)
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a repaired host waits for the one that it has stopped":    993363,
-		"two hosts have each run another part of a write":          993623,
-		"hosts that could not use their turn are released at once": 993771,
-		"a repair leaves the stopped text of a template the same":  993304,
+		"a repaired host waits for the one that it has stopped":       993363,
+		"two hosts have each run another part of a write":             993623,
+		"hosts that could not use their turn are released at once":    993771,
+		"a repair leaves the stopped text of a template the same":     993304,
+		"a rollout goes back over the part that a refuser had passed": 998291,
 	} {
 		t.Run(name, func(t *testing.T) { judgeSeed(t, seed, tally{}) })
 	}
