@@ -25,6 +25,8 @@ var (
 		"So does a host that takes several writes at once")
 	canaryUnreachable = stated("the canary was unreachable", "docs/mirror-rules.md",
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
+	neverHeard = stated("a host that was off found nobody who knew of the refusal", "docs/mirror-rules.md",
+		"It was off when the canary refused the change, and came back while the canary and all waiting hosts were off")
 	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
 	joinedAtOnce = stated("a host joined before the others had noticed a write", "docs/rollouts.md",

@@ -110,6 +110,8 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 			h.excuse(uncovered)
 		case h.wasUnreachable(w, canary, l):
 			h.excuse(canaryUnreachable)
+		case h.cameBackAlone(canary, l):
+			h.excuse(neverHeard)
 		case h.wasUnhealthy(w, canary, l):
 			h.excuse(canaryUnhealthy)
 		default:
@@ -246,6 +248,17 @@ func (h *history) wasUnreachable(w *word, canary, second load) bool {
 	from := h.begun[at].from
 	knowsRefusal := h.ranWith(canary.app, w, "failed", from-hearing) && !h.troubled(second.node, canary.at, from-tick, anyTrouble)
 	return rewritten || (second.at-from >= 5*time.Minute && !knowsRefusal)
+}
+
+// cameBackAlone reports whether a host was off from the load of its canary until just before its own, when all others of its role were off.
+func (h *history) cameBackAlone(canary, second load) bool {
+	missedIt := slices.ContainsFunc(h.begun, func(t *trouble) bool {
+		return t.kind.stopsAgent() && t.touches(second.node, canary.at, canary.at) && t.until >= second.at-hearing
+	})
+	runs := func(a *app) bool {
+		return a.program == second.program && a != second.app && !h.troubled(a.node, second.at, second.at, troubleKind.stopsAgent)
+	}
+	return missedIt && !slices.ContainsFunc(h.apps(), runs)
 }
 
 // wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.
