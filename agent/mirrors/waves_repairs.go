@@ -85,7 +85,8 @@ func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, ask
 	a := r.Answer
 	cannotUseTurn := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.last.unused })
 	takesNoPart := a.Kind == wave.NotParticipating && (!a.Queued || cannotUseTurn) && a.Grounds == 0
-	comesLater := a.Kind == wave.Waits && a.Queued && !a.Obstacle.Refused && slices.ContainsFunc(mirrors, waitsFor(asker))
+	stoppedByOther := a.Obstacle.Refused && a.Obstacle.Host != asker // the asker may learn that only from this answer
+	comesLater := a.Kind == wave.Waits && a.Queued && !stoppedByOther && slices.ContainsFunc(mirrors, waitsFor(asker))
 	if !takesNoPart && !comesLater {
 		return a, nil
 	}

@@ -139,6 +139,7 @@ func (t *Turn) due(now time.Time, h *host, among int, thorough bool) bool {
 	case !thorough:
 		return age >= askAll*time.Duration(1+among/20)
 	}
-	settled := h.away || h.notParticipating && !h.answer.Queued || h.answer.Kind == Healthy && h.held() >= t.hold
+	onlyRepaired := h.answer.Partial && h.answer.For == 0 // that ends its refusal, and it may still take the change
+	settled := h.away || h.notParticipating && !h.answer.Queued || h.answer.Kind == Healthy && h.held() >= t.hold && !onlyRepaired
 	return !settled || age >= askAll
 }

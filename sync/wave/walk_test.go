@@ -65,3 +65,19 @@ func TestHostStopsLeavingARepairToOneThatWaitsForIt(t *testing.T) {
 		}
 	}
 }
+
+func TestG14_HostThatHasOnlyReportedARepairIsAskedAgainBeforeAnotherGoesFirst(t *testing.T) {
+	t.Parallel()
+	other, now := ID{1}, time.Now()
+	turn := NewTurn(Steps{"1", "all"}, settle, ID{2})
+	look := func(after time.Duration, a Answer) Verdict {
+		return turn.Look(now.Add(after), "change", []ID{other}, func([]ID) map[ID]Answer { return map[ID]Answer{other: a} })
+	}
+	look(0, Answer{Kind: Healthy, Partial: true})
+	if v := look(settle, Answer{Kind: Healthy, Partial: true}); !v.Take {
+		t.Fatalf("the repair does not release the change: %+v", v)
+	}
+	if v := look(2*settle, Answer{Kind: Tries}); v.Take { // another gate has kept the change back meanwhile
+		t.Error("two hosts try the change")
+	}
+}
