@@ -110,7 +110,7 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 			h.excuse(uncovered)
 		case h.wasUnreachable(w, canary, l):
 			h.excuse(canaryUnreachable)
-		case h.cameBackAlone(canary, l):
+		case h.cameBackAlone(w, canary, l):
 			h.excuse(neverHeard)
 		case h.wasUnhealthy(w, canary, l):
 			h.excuse(canaryUnhealthy)
@@ -250,15 +250,19 @@ func (h *history) wasUnreachable(w *word, canary, second load) bool {
 	return rewritten || (second.at-from >= 5*time.Minute && !knowsRefusal)
 }
 
-// cameBackAlone reports whether a host was off from the load of its canary until just before its own, when all others of its role were off.
-func (h *history) cameBackAlone(canary, second load) bool {
-	missedIt := slices.ContainsFunc(h.begun, func(t *trouble) bool {
-		return t.kind.stopsAgent() && t.touches(second.node, canary.at, canary.at) && t.until >= second.at-hearing
-	})
-	runs := func(a *app) bool {
-		return a.program == second.program && a != second.app && !h.troubled(a.node, second.at, second.at, troubleKind.stopsAgent)
+// cameBackAlone reports whether a host in waves was off when its canary refused a word, and all other hosts with such waves for that
+// path were off from its return until its own load.
+func (h *history) cameBackAlone(w *word, canary, second load) bool {
+	at := slices.IndexFunc(h.begun, func(t *trouble) bool { return t.kind.stopsAgent() && t.touches(second.node, canary.at, canary.at) })
+	if at < 0 || w.deploy.reachesBySteps(second.node) || !h.ranWith(canary.app, w, "failed", second.at) {
+		return false
 	}
-	return missedIt && !slices.ContainsFunc(h.apps(), runs)
+	back := h.begun[at].until
+	couldTell := func(a *app) bool {
+		off := h.troubled(a.node, back, back+tick, troubleKind.stopsAgent) && h.troubled(a.node, second.at, second.at, troubleKind.stopsAgent)
+		return a.node != second.node && a.waves == second.waves && a.uses(w.path) && !off
+	}
+	return !slices.ContainsFunc(h.apps(), couldTell)
 }
 
 // wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.
