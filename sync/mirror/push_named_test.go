@@ -126,6 +126,7 @@ func TestEmptiedFileOfAnotherUserWaitsAcrossARestart(t *testing.T) {
 }
 
 func TestUnreadableDirectoryFailsForAsLongAsItIs(t *testing.T) {
+	testslow.Mark(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.write("news/a", "1")
 		m, closed := b.withClosed("news")
