@@ -149,7 +149,7 @@ func TestG14_RunningRolloutOfOnePartKeepsTheRestOfAWriteOnlyAfterARefusal(t *tes
 				late.start()
 				time.Sleep(simSettle)
 				if (late.keys() == logo) != goesOn {
-					w.t.Errorf("with a %s part, the rest goes on: want %v: %s", logo, goesOn, late)
+					w.t.Errorf("after a %s logo, the late host should have the new key: %v; it has %s", logo, goesOn, late)
 				}
 			}, hostKind{rollback: true, second: true}, hostKind{template: true, check: true, service: true, second: true})
 		})

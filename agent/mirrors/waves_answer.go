@@ -179,7 +179,7 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	others := slices.DeleteFunc(slices.Clone(mirrors), func(m state) bool {
 		return slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored })
 	})
-	if own.Kind == wave.Healthy { // else both hosts would wait for the part that the other one has yet to run
+	if own.Kind == wave.Healthy { // a mirror that waits for the asker must not hold the asker up, or each would wait for the other
 		others = slices.DeleteFunc(others, waitsFor(asker))
 	}
 	if slices.ContainsFunc(others, func(m state) bool { return m.gate.FailsAt != "" }) { // the change may have replaced its part of that write
@@ -236,8 +236,8 @@ func (s *Set) withSuccessors(parts []mirror.Planned, mirrors []state) ([]mirror.
 	return parts, nil
 }
 
-// withoutRolledOut leaves out the parts of a write that a running rollout has replaced in the files of this host. No verdict on them can
-// come before its end, and that may depend on the rest of the write: a template cannot take the one without the other.
+// withoutRolledOut leaves out the parts of a write that a running rollout has replaced in the files of this host. They get no verdict
+// until the rollout ends. And the rollout may wait for the rest of the write, because a template renders all its values together.
 func (s *Set) withoutRolledOut(parts []mirror.Planned, mirrors []state) ([]mirror.Planned, error) {
 	stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(versionsOf(parts))))
 	if err != nil {

@@ -79,8 +79,10 @@ func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart)
 	return parts
 }
 
-// withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier. A host that
-// has the change itself ends its refusal by passing it. It cannot while it waits for the asking host, so that one is told at once.
+// withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier.
+//
+// If this host mirrors the change too, it usually ends its refusal by passing the change. But if it waits for the asker to go first, both
+// would wait for ever. So it then reports the repair without a pass.
 func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, asker wave.ID) (wave.Answer, error) {
 	a := r.Answer
 	cannotUseTurn := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.last.unused })

@@ -341,8 +341,8 @@ func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string
 
 // readers is hosts for the values of the rollout. It notes the answer.
 //
-// Each heartbeat is a new value, so a host that was reached keeps its state while it lags. One that has passed would otherwise restart the
-// hold. One that has not would count as absent, and hold up nobody; it does so only if it still lags after readyWait.
+// Each heartbeat is a new value, which a host lacks for a moment. A host in the steps keeps its last state meanwhile. Otherwise a host
+// that has passed would restart the hold, and one that is not done would be skipped. That one is skipped if it still lags after readyWait.
 func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready bool, err error) {
 	hosts, ready, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // Every write after a refusal makes a new change, which may be the repair. It may also leave the fault in place, so the host that
-// refused goes first with it. Another one goes first if that host is off, if its service is down, or if it keeps
-// waiting for the other one.
+// refused goes first with it. Another host goes first if the refuser is off, or if its service is down. So does a host for which the
+// refuser keeps waiting.
 //
 // A host may be in that state because of the change. So may a host that vanishes with it, or whose command fails with the old files
 // too. Such a host is lost. One lost host is replaced; two hold the change, which would otherwise take down one host after the other.
@@ -62,8 +62,8 @@ func (t *Turn) leavesItHere(h *host) bool {
 	return o.blames() && o.Host == t.self
 }
 
-// keepsWaitingForThisHost reports whether a host has had time to learn that it is to go first, and still waits for this one. It learns
-// that only about the change that it asks about, which may be a part of the one that waits here.
+// keepsWaitingForThisHost reports whether a refuser has long waited for this host, although this host leaves the first turn to it.
+// That happens if the refuser asks about only a part of the change: the answer then does not tell it to go first.
 func (t *Turn) keepsWaitingForThisHost(h *host) bool {
 	o := h.answer.Obstacle
 	return o.Host == t.self && !o.blames() && h.at.Sub(h.blockedSince) >= before

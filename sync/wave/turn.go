@@ -77,8 +77,8 @@ type about struct {
 	refusal    Blocker   // it refused the change, and has not been healthy since
 	blamed     time.Time // when that became known here
 
-	askedUnconnected bool      // so if it takes no part, the reason may be that it had announced its stop
-	blockedSince     time.Time // the first answer that named its present obstacle
+	askedUnconnected bool      // it was not connected when it was last asked, and may have started since
+	blockedSince     time.Time // when its answers began to name the host that it now waits for
 }
 
 // NewTurn returns the Turn of the host self.

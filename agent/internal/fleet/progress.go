@@ -168,8 +168,8 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 	}
 }
 
-// followMember is Follow, but goes on while the host and this one disagree on whether it may read the paths. One of the two then has yet to
-// get the newest policy, as just after `acl admit`.
+// followMember waits for another host to reach a stage. If that host says that it may not read the paths, but the policy here says that it
+// may, one of the two policies is outdated, as just after `acl admit`. Then followMember asks again until they agree or ctx ends.
 func (q *Querier) followMember(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
 	hidden := func(p progress.PathVersion) bool { return !q.values.Store.Policy().MayReadPath(host, p.Path) }
 	last, err := q.own.Peers.Follow(ctx, host, placed, want)
