@@ -17,8 +17,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/index"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/mirrors"
 	"syncagent/agent/server"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
@@ -29,16 +27,6 @@ import (
 
 // ownNetwork is a p2p.Node as package fleet needs it.
 type ownNetwork struct{ *p2p.Node }
-
-var (
-	_ fleet.Crowd       = ownNetwork{}
-	_ fleet.Hearer      = ownNetwork{}
-	_ fleet.Absences    = ownNetwork{}
-	_ fleet.Echoer      = ownNetwork{}
-	_ fleet.AddressBook = ownNetwork{}
-
-	_ fleet.FullMirrors = (*mirrors.Set)(nil)
-)
 
 func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) }
 

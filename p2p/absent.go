@@ -73,7 +73,7 @@ func (n *Node) CutOff() []string {
 	if !n.life.hasBegun() || n.Paused() || n.founder.isCandidate() {
 		return nil
 	}
-	complete := len(n.sessions.sorted()) >= countMembers(n.replica.Rights())-1
+	complete := len(n.sessions.sorted()) >= n.replica.Rights().MemberCount()-1
 	if complete || !n.dialer.BootstrapIsLost() || n.isDialledThroughNAT() {
 		return nil
 	}

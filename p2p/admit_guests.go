@@ -7,7 +7,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/optional"
 )
 
 // joinMembers is how many other members a token names. Each host that joins with it stays connected to all of them.
@@ -20,14 +19,13 @@ func (n *Node) MemberAddrs() (addrs []string) {
 		return nil
 	}
 	rights := n.replica.Rights()
-	guests := guestsOf(rights)
 	var ranks [4][]record.PublicKey
 	for _, k := range rights.Members() {
 		rank := 0
 		if !n.sessions.hasMember(k) {
 			rank += 2
 		}
-		if guests.Invited(k) {
+		if rights.Invited(k) {
 			rank++
 		}
 		ranks[rank] = append(ranks[rank], k)
@@ -38,7 +36,7 @@ func (n *Node) MemberAddrs() (addrs []string) {
 	members := 0
 	for _, k := range slices.Concat(ranks[:]...) {
 		r, known := n.book.Get(k.PeerID())
-		usable := known && k != n.me.public && !guests.Stopped(k)
+		usable := known && k != n.me.public && !rights.Stopped(k)
 		if !usable || members == joinMembers {
 			continue
 		}
@@ -53,26 +51,4 @@ func (n *Node) MemberAddrs() (addrs []string) {
 		members += min(len(best), 1)
 	}
 	return addrs
-}
-
-// noGuests is the optional.GuestList of a policy without invitations.
-type noGuests struct{}
-
-func (noGuests) Invited(record.PublicKey) bool { return false }
-func (noGuests) Stopped(record.PublicKey) bool { return false }
-func (noGuests) Absent() []record.PublicKey    { return nil }
-
-func guestsOf(rights record.Rights) optional.GuestList {
-	if list, ok := rights.(optional.GuestList); ok {
-		return list
-	}
-	return noGuests{}
-}
-
-// countMembers is for loops that look every second: Members makes a copy.
-func countMembers(rights record.Rights) int {
-	if counter, ok := rights.(optional.MemberCounter); ok {
-		return counter.MemberCount()
-	}
-	return len(rights.Members())
 }

@@ -12,7 +12,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
@@ -97,7 +96,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		var looking sync.WaitGroup
 		targets := ad.targetsToMeet()
 		for _, t := range targets {
-			members := countMembers(ad.replica.Rights())
+			members := ad.replica.Rights().MemberCount()
 			if present[t.Text] != nil { // the list has it twice
 				continue
 			}
@@ -122,7 +121,7 @@ func (ad *admission) meetLoop(ctx context.Context) {
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
 func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 	rights := ad.replica.Rights()
-	mayHaveParts := invitesPermanently(rights)
+	mayHaveParts := rights.InvitesPermanently()
 	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil
 	}
@@ -135,11 +134,6 @@ func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 		}
 	}
 	return targets
-}
-
-func invitesPermanently(rights record.Rights) bool {
-	policy, ok := rights.(optional.Inviter)
-	return ok && policy.InvitesPermanently()
 }
 
 // meetAt looks at the hosts behind one address, and notes the outcome in m.

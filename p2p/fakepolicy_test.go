@@ -24,6 +24,7 @@ type fakePolicy struct {
 
 func (p *fakePolicy) Member(k record.PublicKey) bool  { return slices.Contains(p.Keys, k) }
 func (p *fakePolicy) Members() []record.PublicKey     { return p.Keys }
+func (p *fakePolicy) MemberCount() int                { return len(p.Keys) }
 func (p *fakePolicy) Absent() []record.PublicKey      { return p.Gone }
 func (p *fakePolicy) Invited(record.PublicKey) bool   { return false }
 func (p *fakePolicy) Stopped(k record.PublicKey) bool { return slices.Contains(p.Ending, k) }

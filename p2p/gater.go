@@ -121,7 +121,7 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 	}
 	ip, _ := manet.ToIP(addr)
 	g.waiting.add(key, "", ip.String())
-	if g.waiting.needsAdmin(key, invitesPermanently(g.replica.Rights())) {
+	if g.waiting.needsAdmin(key, g.replica.Rights().InvitesPermanently()) {
 		g.lines.warn(aboutAdmission, p, "host refused, it is no member", "addr", addr,
 			"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
 	}
@@ -134,7 +134,7 @@ func (g *gater) hungUp(p peer.ID) {
 	if count < hangUpsToLog {
 		return
 	}
-	invited := g.invited.Load() || guestsOf(g.replica.Rights()).Invited(g.me.public)
+	invited := g.invited.Load() || g.replica.Rights().Invited(g.me.public)
 	if !invited {
 		g.lines.warn(aboutHangUp, p, "peer hangs up at once, perhaps this host is not admitted yet",
 			"hint", "with the admin key: syncagent acl admit 'identity "+cmp.Or(g.me.name, "NAME")+" "+g.me.public.String()+"'")

@@ -88,14 +88,14 @@ type broadcaster struct {
 // network, an agent that is connected to all members does without: the copies would at least double the work of gossip. In a quiet one
 // they cost little, and bridge a connection that has just died.
 func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
-	return sinceLast >= busyWithin || len(br.sessions.members()) < countMembers(rights)-1
+	return sinceLast >= busyWithin || len(br.sessions.members()) < rights.MemberCount()-1
 }
 
 // pace returns how many own messages a second are sent under load. In a large network only some members are connected: as many
 // of the others are taken to publish.
 func (br *broadcaster) pace(rights record.Rights) rate.Limit {
 	others := len(br.sessions.publishers())
-	connected, members := len(br.sessions.sorted()), countMembers(rights)
+	connected, members := len(br.sessions.sorted()), rights.MemberCount()
 	if members-1 > br.connections && connected >= min(defaultLinks, br.connections) {
 		others = others * members / connected
 	}

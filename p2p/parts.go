@@ -11,7 +11,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/logburst"
-	"syncagent/internal/optional"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
@@ -66,7 +65,7 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 	n.dialer, err = dial.New(dial.Options{
 		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Links: links,
 		Log: log, Unreachable: events.unreachable, MayProbe: n.gate.mayProbe, Rush: n.rush.lasts,
-		Members: func() int { return countMembers(replica.Rights()) },
+		Members: func() int { return replica.Rights().MemberCount() },
 	})
 	if err != nil {
 		_ = n.host.Close()
@@ -115,17 +114,13 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 	return n, nil
 }
 
-// newSeekers returns the seekers for a replica that knows whom to ask. There are two, so that small values never wait behind
+// newSeekers returns the seekers of missing values. There are two, so that small values never wait behind
 // large ones.
 func (n *Node) newSeekers(r Replica) []*seeker {
-	finder, ok := r.(optional.HolderFinder)
-	if !ok {
-		return nil
-	}
-	entries := seeker{holders: finder.EntryHolders, fetch: n.fetcher.askForEntries, searchFor: n.querier.searchFor,
+	entries := seeker{holders: r.EntryHolders, fetch: n.fetcher.askForEntries, searchFor: n.querier.searchFor,
 		routes: n.routes, sessions: n.sessions, dialer: n.dialer, connections: n.connections, log: n.log}
 	chunks, askForChunks := entries, n.fetcher.askForChunks
-	chunks.holders = finder.ChunkHolders
+	chunks.holders = r.ChunkHolders
 	chunks.fetch = func(ctx context.Context, s *session) (bool, error) { return false, askForChunks(ctx, s) }
 	return []*seeker{&entries, &chunks}
 }

@@ -75,7 +75,7 @@ func (q *querier) searchNear(goals []record.PublicKey) {
 
 // noteMisses puts off the next searches for those goals of a search to which no way is known.
 func (q *querier) noteMisses(goals []record.PublicKey, wasWide bool) {
-	members := countMembers(q.replica.Rights())
+	members := q.replica.Rights().MemberCount()
 	for _, k := range goals {
 		if route, _ := q.routes.lookUp(k); route != nil || q.sessions.hasMember(k) {
 			continue

@@ -41,7 +41,7 @@ type rush struct {
 
 // noteMembers is called when the members may have changed.
 func (r *rush) noteMembers() {
-	members := countMembers(r.replica.Rights())
+	members := r.replica.Rights().MemberCount()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if members > r.members {

@@ -54,7 +54,7 @@ func (od *onDemand) applies() bool {
 }
 
 // isPartial reports whether the network has too many members to dial them all.
-func (od *onDemand) isPartial() bool { return countMembers(od.replica.Rights())-1 > od.connections }
+func (od *onDemand) isPartial() bool { return od.replica.Rights().MemberCount()-1 > od.connections }
 
 // isUndialled reports whether a member is not connected although nothing is known to be in the way.
 func (od *onDemand) isUndialled(k record.PublicKey) bool {
@@ -63,7 +63,7 @@ func (od *onDemand) isUndialled(k record.PublicKey) bool {
 	}
 	r, known := od.book.Get(k.PeerID())
 	cannotDial := known && len(r.Addrs) == 0 || od.dialer.Failure(k.PeerID()) != ""
-	return !cannotDial && !guestsOf(od.replica.Rights()).Stopped(k)
+	return !cannotDial && !od.replica.Rights().Stopped(k)
 }
 
 // connect has an undialled member dialled, and waits briefly for the outcome.
@@ -147,7 +147,7 @@ func (od *onDemand) leftOut() []record.PublicKey {
 
 // undialled returns those, and the members whose turn has not come yet. In a small network all are dialled at once.
 func (od *onDemand) undialled() []record.PublicKey {
-	if len(od.sessions.sorted()) == 0 || countMembers(od.replica.Rights()) <= rushAbove {
+	if len(od.sessions.sorted()) == 0 || od.replica.Rights().MemberCount() <= rushAbove {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(od.replica.Rights().Members()), func(k record.PublicKey) bool { return !od.isUndialled(k) })
@@ -174,7 +174,7 @@ func (od *onDemand) dialReaders(members []record.PublicKey, entries []record.Out
 func (od *onDemand) unconnected() []record.PublicKey {
 	rights := od.replica.Rights()
 	return slices.DeleteFunc(slices.Clone(rights.Members()), func(k record.PublicKey) bool {
-		return k == od.self || od.sessions.hasMember(k) || guestsOf(rights).Stopped(k)
+		return k == od.self || od.sessions.hasMember(k) || rights.Stopped(k)
 	})
 }
 

@@ -147,6 +147,7 @@ func TestAlarms(t *testing.T) {
 	}
 	check := func(want ...string) {
 		t.Helper()
+		clear(w.changed) // there is no store with their histories
 		w.look(now)
 		if len(raised) != len(want) {
 			t.Errorf("raised: %v, want %v", raised, want)

@@ -99,7 +99,7 @@ func lossOf(versions []version) (l loss) {
 // versionsOf returns the values that a path has had since it was last deleted, oldest first. They come from the history of
 // the store, so a restart forgets no loss, and a host that was off sees the same as the others.
 // Deleted says that the history has that delete, so nothing before these versions counts.
-func versionsOf(s historian, n *crdtstore.Snapshot, path string) (versions []version, deleted bool, err error) {
+func versionsOf(s Store, n *crdtstore.Snapshot, path string) (versions []version, deleted bool, err error) {
 	shown, visible, err := n.Shown(path)
 	if err != nil || !visible {
 		return nil, false, err
@@ -132,7 +132,7 @@ func versionsOf(s historian, n *crdtstore.Snapshot, path string) (versions []ver
 }
 
 // readVersion reads an item of a history. Of a value over maxText it finds only the kind, by its beginning.
-func readVersion(s historian, n *crdtstore.Snapshot, item crdtstore.Item) (File, error) {
+func readVersion(s Store, n *crdtstore.Snapshot, item crdtstore.Item) (File, error) {
 	item, err := n.Version(item.Path, item.Version)
 	if err != nil {
 		return File{}, err

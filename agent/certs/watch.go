@@ -36,15 +36,9 @@ const (
 // Store is a crdtstore.Store.
 type Store interface {
 	Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdtstore.Event) error) error
-}
-
-// historian is a Store that also knows earlier versions, as a crdtstore.Store does.
-type historian interface {
 	Snapshot() (*crdtstore.Snapshot, error)
 	Content(i *crdtstore.Item) io.ReadCloser
 }
-
-var _ historian = (*crdtstore.Store)(nil)
 
 // Watch looks at each value once when it comes, and at the dates of the certificates every few seconds.
 type Watch struct {
@@ -257,17 +251,16 @@ func (e *endings) raise(at string, end time.Time, message string) {
 
 // readHistories compares the files that have changed with their earlier versions.
 func (w *Watch) readHistories() error {
-	store, ok := w.store.(historian)
-	if !ok || len(w.changed) == 0 {
+	if len(w.changed) == 0 {
 		return nil
 	}
-	n, err := store.Snapshot()
+	n, err := w.store.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer n.Close()
 	for at, meant := range w.changed {
-		versions, deleted, err := versionsOf(store, n, at)
+		versions, deleted, err := versionsOf(w.store, n, at)
 		if err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}

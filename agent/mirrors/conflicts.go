@@ -177,7 +177,7 @@ func (s *Set) sharePrefixes() {
 	}
 }
 
-// Conflicts implements fleet.ConflictReporter.
+// Conflicts implements fleet.Mirrors.
 func (s *Set) Conflicts() (notices []*apiv1.Alarm, total uint64) {
 	return s.conflicts.reports.notices(s.o.Store.AgentTime())
 }

@@ -49,12 +49,7 @@ func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.
 }
 
 // Confirm implements fleet.Mirrors.
-func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
-	return s.Grant(ctx, &apiv1.ConfirmMirrorRequest{Name: title, AllHosts: mayWrite != nil}, mayWrite)
-}
-
-// Grant implements fleet.Granter.
-func (s *Set) Grant(ctx context.Context, request *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
 	title := request.GetName()
 	one, err := s.toConfirm(ctx, request)
 	if err != nil {

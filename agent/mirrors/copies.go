@@ -67,12 +67,8 @@ func (s *Set) InUse(ctx context.Context, keys []record.Tag) (used []record.Versi
 
 // Erasing returns why the mirrors of this host keep it from confirming some items, whether or not it has accepted them. Call it after
 // asking the store: until that has dropped a version, a mirror can still fetch it. It may block for two seconds.
-func (s *Set) Erasing(ctx context.Context, items []erasure.Item) (obstacles []erasure.Obstacle) {
-	return s.erasingBelow(ctx, items, nil)
-}
-
-// erasingBelow is Erasing for an asker that knows the path keys of all directories above the items.
-func (s *Set) erasingBelow(ctx context.Context, items []erasure.Item, dirs []record.Tag) (obstacles []erasure.Obstacle) {
+// Dirs are the path keys of all directories above the items, if the asker knows them.
+func (s *Set) Erasing(ctx context.Context, items []erasure.Item, dirs []record.Tag) (obstacles []erasure.Obstacle) {
 	paths, asked := s.askedBy(items, dirs), erasure.NewSet(items)
 	for _, h := range s.askCopies(ctx, paths) {
 		ended, err := s.firstEnded(h.uses, asked)

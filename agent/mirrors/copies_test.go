@@ -85,7 +85,7 @@ func (h *simHost) marks() (files []string) {
 // wantObstacle requires one obstacle with a part of its detail, or none for an empty reason.
 func (w *world) wantObstacle(h *simHost, items []erasure.Item, reason erasure.Reason, part string) {
 	w.t.Helper()
-	got := h.running().Erasing(w.t.Context(), items)
+	got := h.running().Erasing(w.t.Context(), items, nil)
 	if reason == "" && len(got) == 0 {
 		return
 	}
@@ -211,7 +211,7 @@ func TestG16_MirrorThatCannotAnswerIsNamedIfItMayHaveThePath(t *testing.T) {
 		w.wantObstacle(down, w.planErasure("/forgotten"), erasure.Mirror, "does not run")
 		for path, want := range map[string]int{"/app/site": 1, "/other": 0, "/forgotten": 1} { // as the command asks
 			dirs := append(w.network.Tags(path), w.network.PathKey("/"))
-			if got := down.running().erasingBelow(w.t.Context(), w.planErasure(path), dirs); len(got) != want {
+			if got := down.running().Erasing(w.t.Context(), w.planErasure(path), dirs); len(got) != want {
 				w.t.Errorf("%s with its directories: %+v", path, got)
 			}
 		}
@@ -285,7 +285,7 @@ func TestG16_UnmanagedFileIsFoundBelowTheDirectoriesOfItsPath(t *testing.T) {
 				w.wantObstacle(h, w.planErasure("/app/"+dir+"/key"), erasure.SetAside, dir+"/key")
 			}
 			for dir, want := range map[string]int{"/app/forgotten": 1, "/app/elsewhere": 0} { // the store does not know where that path is
-				got := h.running().erasingBelow(w.t.Context(), w.planErasure("/app/forgotten/key"), []record.Tag{w.network.PathKey(dir)})
+				got := h.running().Erasing(w.t.Context(), w.planErasure("/app/forgotten/key"), []record.Tag{w.network.PathKey(dir)})
 				if len(got) != want {
 					w.t.Errorf("below %s: %+v", dir, got)
 				}

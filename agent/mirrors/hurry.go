@@ -1,14 +1,11 @@
 package mirrors
 
 import (
-	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 )
 
-var _ fleet.Hurrier = (*Set)(nil)
-
-// Hurry implements fleet.Hurrier.
+// Hurry implements fleet.Mirrors.
 func (s *Set) Hurry(list []progress.PathVersion) {
 	targets := s.targetsOf(list)
 	for _, one := range s.current().list {

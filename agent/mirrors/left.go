@@ -46,8 +46,7 @@ func (s *Set) sayLeftNear(ctx context.Context) {
 
 // sayLeftFar tells the unconnected members of a large network that share a neighbour with this host, since their census counts it.
 func (s *Set) sayLeftFar(ctx context.Context) {
-	network, sparse := s.silence.sparse()
-	if !sparse || s.o.Store.Policy().Stopped(s.o.Store.Self()) {
+	if !s.silence.sparse() || s.o.Store.Policy().Stopped(s.o.Store.Self()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
@@ -56,7 +55,7 @@ func (s *Set) sayLeftFar(ctx context.Context) {
 	defer stop()
 	connected := s.silence.network.Heard()
 	var far []record.PublicKey
-	for member := range network.Census(counting) {
+	for member := range s.silence.network.Census(counting) {
 		if _, there := connected[member]; !there {
 			far = append(far, member)
 		}

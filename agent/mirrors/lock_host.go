@@ -6,13 +6,11 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/hostlock"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
-	"syncagent/p2p"
 )
 
 // This file gives package hostlock, which takes the restart locks of this host, what it needs from the agent: the store, the network, the
@@ -63,8 +61,8 @@ func (s *Set) addLockNote(m *apiv1.Mirror) {
 	}
 }
 
-// leaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
-func (s *Set) leaveLocks(ctx context.Context) (stay func(), err error) {
+// LeaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
+func (s *Set) LeaveLocks(ctx context.Context) (stay func(), err error) {
 	return s.waves.locks.Leave(ctx)
 }
 
@@ -106,13 +104,10 @@ func (n lockNetwork) Connected() (hosts []record.PublicKey) {
 	return hosts
 }
 
-// LastHeard relies on this: the node that an agent passes as Options.Hearing knows when it has last heard from each host.
-var _ fleet.Absences = (*p2p.Node)(nil)
-
 // LastHeard returns when this host last heard from another one, or zero if that is not known.
 func (n lockNetwork) LastHeard(host record.PublicKey) time.Time {
-	if absences, ok := n.network.Hearing.(fleet.Absences); ok {
-		return absences.LastHeard()[host]
+	if n.network.Hearing == nil {
+		return time.Time{}
 	}
-	return time.Time{}
+	return n.network.Hearing.LastHeard()[host]
 }

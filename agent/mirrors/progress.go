@@ -21,11 +21,6 @@ type question struct {
 	plan     record.Version // that removes the path, which has no version of its own then
 }
 
-// ForFleet implements fleet.FullMirrors. It is for the agent's server, and its result may change with any release.
-func (s *Set) ForFleet() fleet.MirrorCalls {
-	return fleet.MirrorCalls{Activity: s.askActivity, Uses: s.askUses, LeaveLocks: s.leaveLocks, Erasing: s.erasingBelow}
-}
-
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
 	if !s.waves.locks.VouchesFor(placed.Path, shown) {

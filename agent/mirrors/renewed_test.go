@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
 	"syncagent/internal/testslow"
@@ -64,7 +65,7 @@ func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *te
 		w.registerWhileOthersAreOff("bad")
 		w.wantBadOn(1)
 		status, _ := w.hosts[1].running().Status()
-		_, err := w.hosts[1].running().Confirm(w.t.Context(), status[0].GetName(), func(string) bool { return true })
+		_, err := w.hosts[1].running().Confirm(w.t.Context(), &apiv1.ConfirmMirrorRequest{Name: status[0].GetName(), AllHosts: true}, func(string) bool { return true })
 		w.must(err)
 		w.renewFor(3 * time.Second)
 		w.wantCurrent(w.started()...)

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/sync/mirror"
 )
 
@@ -28,9 +27,7 @@ func (one *service) endAt(now time.Time) serviceEnd {
 	return serviceEnd{Time: now, FilesBehind: !followed || one.status.GetWaits() != "", Refused: one.failsInPlace()}
 }
 
-var _ fleet.StoppedMirrors = (*Set)(nil)
-
-// Stopped implements fleet.StoppedMirrors.
+// Stopped implements fleet.Mirrors.
 func (s *Set) Stopped() []*apiv1.StoppedMirror {
 	all := s.services.stopped()
 	for _, m := range s.pauses.all() {

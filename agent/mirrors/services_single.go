@@ -17,7 +17,7 @@ func (s *serviceInfo) singleValue() string {
 	return record.Join(s.Prefix, name)
 }
 
-// SingleValues implements fleet.StoppedMirrors.
+// SingleValues implements fleet.Mirrors.
 func (s *Set) SingleValues() map[string]string { return s.services.singleValues() }
 
 func (s *services) singleValues() map[string]string {

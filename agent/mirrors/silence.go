@@ -32,6 +32,12 @@ const farFetchWait = 30 * time.Second
 type Hearing interface {
 	Heard() map[record.PublicKey]time.Time
 	Hear(member record.PublicKey)
+	LastHeard() map[record.PublicKey]time.Time
+
+	// In a sparse network, this host may not be connected to all running members.
+	Sparse() bool
+	CatchUpWith(ctx context.Context, member record.PublicKey) error
+	Census(ctx context.Context) map[record.PublicKey][]record.PublicKey
 }
 
 // silence answers that question. It is safe for concurrent use.
@@ -162,7 +168,7 @@ func expiryOf(v *apiv1.ListedValue, known *apiv1.KnownResponse_Answer) (e expiry
 // fetchedLongEnough reports whether fetchWait or farFetchWait has passed since the first call for a version.
 func (s *silence) fetchedLongEnough(version string) bool {
 	wait := fetchWait
-	if _, sparse := s.sparse(); sparse {
+	if s.sparse() {
 		wait = farFetchWait
 	}
 	s.mu.Lock()

@@ -64,12 +64,12 @@ func (c *census) forget() {
 
 // count takes a census if one is due. Needed reports whether a template may come to need one. It blocks for some seconds at most.
 func (s *silence) count(ctx context.Context, needed func() bool) {
-	network, sparse := s.sparse()
+	sparse := s.sparse()
 	now := s.store.AgentTime()
 	wanted, regular := s.census.due(now)
 	switch {
 	case sparse && (wanted || (regular && needed())):
-		s.census.note(network.Census(ctx), now)
+		s.census.note(s.network.Census(ctx), now)
 	case !sparse || regular:
 		s.census.forget()
 	}

@@ -19,18 +19,8 @@ const (
 	farWait   = 15 * time.Second
 )
 
-// sparseNetwork is a network in which this host may not be connected to all running members; see p2p.Node for the methods.
-type sparseNetwork interface {
-	Sparse() bool
-	CatchUpWith(ctx context.Context, member record.PublicKey) error
-	Census(ctx context.Context) map[record.PublicKey][]record.PublicKey
-}
-
-// sparse returns the network if it is such a one at present.
-func (s *silence) sparse() (sparseNetwork, bool) {
-	network, ok := s.network.(sparseNetwork)
-	return network, ok && network.Sparse()
-}
+// sparse reports whether this host may not be connected to all running members.
+func (s *silence) sparse() bool { return s.network != nil && s.network.Sparse() }
 
 // farMembers chooses which unconnected members to ask. Its zero value is ready, and it is safe for concurrent use.
 type farMembers struct {
@@ -66,9 +56,8 @@ func (f *farMembers) next() (members []record.PublicKey) {
 
 // hearFar asks some of the unconnected members that a kept value waits for. It blocks for farWait at most.
 func (s *silence) hearFar(ctx context.Context) {
-	network, sparse := s.sparse()
 	members := s.far.next()
-	if !sparse || len(members) == 0 { // in a small network, a member that runs connects again
+	if !s.sparse() || len(members) == 0 { // in a small network, a member that runs connects again
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, farWait)
@@ -77,7 +66,7 @@ func (s *silence) hearFar(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, member := range members {
 		all.Go(func() {
-			if network.CatchUpWith(ctx, member) == nil {
+			if s.network.CatchUpWith(ctx, member) == nil {
 				s.contacts.noteHeard(member, asked)
 			}
 		})

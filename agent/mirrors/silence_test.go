@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"context"
 	"maps"
 	"path/filepath"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/p2p"
 )
 
 // fakeHearing is a network whose members answer at once, unless they are paused.
@@ -21,6 +23,11 @@ type fakeHearing struct {
 }
 
 func (f *fakeHearing) Heard() map[record.PublicKey]time.Time { return maps.Clone(f.connected) }
+
+func (*fakeHearing) LastHeard() map[record.PublicKey]time.Time                      { return nil }
+func (*fakeHearing) Sparse() bool                                                   { return false }
+func (*fakeHearing) CatchUpWith(context.Context, record.PublicKey) error            { return p2p.ErrNotConnected }
+func (*fakeHearing) Census(context.Context) map[record.PublicKey][]record.PublicKey { return nil }
 
 func (f *fakeHearing) Hear(member record.PublicKey) {
 	if _, there := f.connected[member]; there && !f.paused[member] {

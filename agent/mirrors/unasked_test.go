@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/bubble"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
@@ -41,7 +42,7 @@ func unaskedCases() []unaskedCase {
 	edit := editing("site=good", "site=mine")
 	confirm := onEachHost(func(h *simHost) {
 		status, _ := h.running().Status()
-		_, err := h.running().Confirm(h.w.t.Context(), status[0].GetName(), nil)
+		_, err := h.running().Confirm(h.w.t.Context(), &apiv1.ConfirmMirrorRequest{Name: status[0].GetName()}, nil)
 		h.w.must(err)
 	})
 	restart, reboot := whileOff(), whileOff(emptyDirectories)

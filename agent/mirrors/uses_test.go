@@ -20,7 +20,7 @@ func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
 		w.settle(map[string]string{"logo": "1"})
 		paths := make([]string, wavesPaths+2) // the empty ones are not valid
 		paths[1], paths[wavesPaths+1] = "/elsewhere", "/app/site"
-		uses, err := asker.running().askUses(w.t.Context(), h.key, paths)
+		uses, err := asker.running().AskUses(w.t.Context(), h.key, paths)
 		w.must(err)
 		want := &apiv1.FileUse{Paths: []uint32{wavesPaths + 1}, Tests: testsMirror | testsCommand, Rollouts: !h.both}
 		if h.template {

@@ -38,8 +38,8 @@ type service struct {
 func (s *service) ready() bool { return s.Serves() && !s.DiskHangs() }
 
 func (s *service) Peers(ctx context.Context, _ *connect.Request[apiv1.PeersRequest]) (*connect.Response[apiv1.PeersResponse], error) {
-	if crowd, ok := s.Options.Peers.(fleet.Crowd); ok && access.CallerOf(ctx).Control {
-		crowd.DialRest(ctx) // or members that run would be listed as away
+	if access.CallerOf(ctx).Control {
+		s.Options.Peers.DialRest(ctx) // or members that run would be listed as away
 	}
 	r := &apiv1.PeersResponse{Peers: s.Options.Peers.Peers(), Paused: s.Options.Peers.Paused()}
 	if !access.CallerOf(ctx).Control {
@@ -66,9 +66,7 @@ func (s *service) ID(ctx context.Context, _ *connect.Request[apiv1.IDRequest]) (
 		r.Name = cmp.Or(s.Alias(), r.Name)
 	}
 	r.Self = access.CallerOf(ctx).NameIn(s.Store.Policy(), s.Self)
-	if book, ok := s.Options.Peers.(fleet.AddressBook); ok {
-		r.Members = book.MemberAddrs()
-	}
+	r.Members = s.Options.Peers.MemberAddrs()
 	return connect.NewResponse(r), nil
 }
 
@@ -78,10 +76,7 @@ func (s *service) ConfirmMirror(ctx context.Context, r *connect.Request[apiv1.Co
 		caller, rights := access.CallerOf(ctx), s.Store.Policy()
 		mayWrite = func(path string) bool { return rights != nil && caller.MayWrite(rights, path) }
 	}
-	if granter, ok := s.Mirrors.(fleet.Granter); ok {
-		return kv.Respond(granter.Grant(ctx, r.Msg, mayWrite))
-	}
-	return kv.Respond(s.Mirrors.Confirm(ctx, r.Msg.GetName(), mayWrite))
+	return kv.Respond(s.Mirrors.Confirm(ctx, r.Msg, mayWrite))
 }
 
 func (s *service) ResetMirror(ctx context.Context, r *connect.Request[apiv1.ResetMirrorRequest]) (*connect.Response[apiv1.ResetMirrorResponse], error) {
@@ -163,7 +158,7 @@ func (s *service) status() *apiv1.StatusResponse {
 		Peers:           s.Options.Peers.Peers(),
 		Paused:          s.Options.Peers.Paused(),
 		Indexes:         s.Indexes.Status(),
-		NotSynced:       kv.Unsynced(s.Store),
+		NotSynced:       s.Store.Unsynced(),
 	}
 	if s.Joining != nil {
 		r.Joining = s.Joining()
@@ -175,7 +170,7 @@ func (s *service) status() *apiv1.StatusResponse {
 	if len(r.Joining) == 0 { // these lines name the same addresses
 		r.Notices = append(r.Notices, s.cutOff()...)
 	}
-	conflicts, _ := s.conflicts()
+	conflicts, _ := s.Mirrors.Conflicts()
 	r.Notices = append(r.Notices, conflicts...)
 	if h := s.Store.History(); !h.Measured.IsZero() {
 		r.OwnHistory = ownHistory(h)

@@ -83,7 +83,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		metric("alarm", "1 while the alarm `code` is active.", 1, "code", code)
 	}
 	metric("peers_known", "Peers that this agent knows of.", float64(len(s.GetPeers())))
-	sparse := fleet.Sparse(c.s.Options.Peers)
+	sparse := c.s.Options.Peers.Sparse()
 	for _, p := range s.GetPeers() {
 		if sparse && !p.GetConnected() { // a series for each pair of hosts would be a million in a fleet of 1,000
 			continue
@@ -102,7 +102,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 	}
-	_, conflicts := c.s.conflicts()
+	_, conflicts := c.s.Mirrors.Conflicts()
 	metric("mirror_conflicts_total", "Changes in mode both that lost to one whose author had not seen them, as reported by this host.", float64(conflicts))
 	var runs, failing, pending float64
 	for _, t := range s.GetTriggers() {

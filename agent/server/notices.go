@@ -7,7 +7,6 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/internal/shell"
 )
 
@@ -33,24 +32,12 @@ func (s *service) endingInvitations(p *acl.Policy) (notices []*apiv1.Alarm) {
 	return notices
 }
 
-// conflicts returns the notices of recent conflicts, and the number of all so far.
-func (s *service) conflicts() (notices []*apiv1.Alarm, total uint64) {
-	if reporter, ok := s.Mirrors.(fleet.ConflictReporter); ok {
-		return reporter.Conflicts()
-	}
-	return nil, 0
-}
-
 const noticeCutOff = "cut-off"
 
 // cutOff returns a notice if this host has lost all its bootstrap hosts. It is no alarm: they may be off while all others reach each other.
 func (s *service) cutOff() []*apiv1.Alarm {
 	const named = 3
-	absences, ok := s.Options.Peers.(fleet.Absences)
-	if !ok {
-		return nil
-	}
-	lines := absences.CutOff()
+	lines := s.Options.Peers.CutOff()
 	if len(lines) == 0 {
 		return nil
 	}

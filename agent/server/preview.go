@@ -171,19 +171,8 @@ func (v *preview) sendRights(ctx context.Context) error {
 	return nil
 }
 
-// voidedLister is a part of crdtstore.Snapshot that kv.Snapshot, which is released, cannot gain.
-type voidedLister interface {
-	VoidedVersions(ctx context.Context, next *acl.Policy, fn func(crdtstore.VoidedVersion) error) error
-}
-
-var _ voidedLister = (*crdtstore.Snapshot)(nil)
-
 func (v *preview) sendVoided(ctx context.Context) error {
-	snap, ok := v.snap.(voidedLister)
-	if !ok {
-		return kv.BadRequest("voided: the store of this agent cannot list these versions")
-	}
-	return snap.VoidedVersions(ctx, v.next, func(one crdtstore.VoidedVersion) error {
+	return v.snap.VoidedVersions(ctx, v.next, func(one crdtstore.VoidedVersion) error {
 		voided := &apiv1.VoidedVersion{Version: one.Version.String(), Superseded: one.Superseded, WriteCounts: one.WriteCounts, Renewed: one.Renewed}
 		if !one.HiddenBy.IsZero() {
 			voided.HiddenBy = one.HiddenBy.String()

@@ -138,3 +138,9 @@ func (n snapshot) awaitsSuccessor(path string, v record.Version) (bool, error) {
 	lapsed, err := now.Lapsed(path, v)
 	return !lapsed, err
 }
+
+// ByRollout implements kv.Snapshot. Only a View shows rollouts.
+func (snapshot) ByRollout(string, record.Version) (bool, error) { return false, nil }
+
+// Missed implements kv.Snapshot.
+func (snapshot) Missed(string, record.Version) bool { return false }

@@ -6,6 +6,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 	"syncagent/internal/progress"
 )
 
@@ -24,7 +25,7 @@ func (NoMirrors) Report(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.Rep
 }
 
 // Confirm implements fleet.Mirrors.
-func (NoMirrors) Confirm(context.Context, string, func(string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+func (NoMirrors) Confirm(context.Context, *apiv1.ConfirmMirrorRequest, func(string) bool) (*apiv1.ConfirmMirrorResponse, error) {
 	return &apiv1.ConfirmMirrorResponse{}, nil
 }
 
@@ -36,6 +37,36 @@ func (NoMirrors) Reset(context.Context, string, bool) (*apiv1.ResetMirrorRespons
 // Progress implements fleet.Mirrors.
 func (NoMirrors) Progress(progress.PathVersion, record.Version, bool) fleet.MirrorProgress {
 	return fleet.MirrorProgress{}
+}
+
+// Hurry implements fleet.Mirrors.
+func (NoMirrors) Hurry([]progress.PathVersion) {}
+
+// Conflicts implements fleet.Mirrors.
+func (NoMirrors) Conflicts() ([]*apiv1.Alarm, uint64) { return nil, 0 }
+
+// Stopped implements fleet.Mirrors.
+func (NoMirrors) Stopped() []*apiv1.StoppedMirror { return nil }
+
+// SingleValues implements fleet.Mirrors.
+func (NoMirrors) SingleValues() map[string]string { return nil }
+
+// AskActivity implements fleet.Mirrors.
+func (NoMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+	return "", nil
+}
+
+// AskUses implements fleet.Mirrors.
+func (NoMirrors) AskUses(context.Context, record.PublicKey, []string) (*apiv1.FileUses, error) {
+	return &apiv1.FileUses{}, nil
+}
+
+// LeaveLocks implements fleet.Mirrors.
+func (NoMirrors) LeaveLocks(context.Context) (stay func(), err error) { return func() {}, nil }
+
+// Erasing implements fleet.Mirrors.
+func (NoMirrors) Erasing(context.Context, []erasure.Item, []record.Tag) []erasure.Obstacle {
+	return nil
 }
 
 // SampleMirrors has one mirror that works and one that fails.

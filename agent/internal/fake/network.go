@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -43,6 +44,49 @@ func (*Network) Follow(ctx context.Context, _ record.PublicKey, _ []progress.Pat
 func (*Network) Report(context.Context, record.PublicKey) ([]byte, error) {
 	return nil, errors.New("not connected")
 }
+
+// Ask implements fleet.Peers.
+func (*Network) Ask(context.Context, record.PublicKey, []byte) ([]byte, error) {
+	return nil, p2p.ErrNotConnected
+}
+
+// Echo implements fleet.Peers.
+func (*Network) Echo(context.Context, record.PublicKey) error { return p2p.ErrNotConnected }
+
+// CatchUpWith implements fleet.Peers.
+func (*Network) CatchUpWith(context.Context, record.PublicKey) error { return p2p.ErrNotConnected }
+
+// WithPatience implements fleet.Peers.
+func (*Network) WithPatience(ctx context.Context, _ record.PublicKey, usual time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, usual)
+}
+
+// AskerSkew implements fleet.Peers.
+func (*Network) AskerSkew(record.PublicKey) (time.Duration, bool) { return 0, false }
+
+// MemberAddrs implements fleet.Peers.
+func (*Network) MemberAddrs() []string { return nil }
+
+// Hear implements fleet.Peers.
+func (*Network) Hear(record.PublicKey) {}
+
+// Heard implements fleet.Peers.
+func (*Network) Heard() map[record.PublicKey]time.Time { return nil }
+
+// LastHeard implements fleet.Peers.
+func (*Network) LastHeard() map[record.PublicKey]time.Time { return nil }
+
+// CutOff implements fleet.Peers.
+func (*Network) CutOff() []string { return nil }
+
+// Sparse implements fleet.Peers.
+func (*Network) Sparse() bool { return false }
+
+// DialRest implements fleet.Peers.
+func (*Network) DialRest(context.Context) {}
+
+// Undialled implements fleet.Peers.
+func (*Network) Undialled(context.Context) []record.PublicKey { return nil }
 
 // Waiting implements fleet.Peers.
 func (*Network) Waiting() []*apiv1.WaitingHost { return nil }

@@ -10,22 +10,12 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Absences is Peers that know more about the members that are not connected, as p2p.Node does.
-type Absences interface {
-	LastHeard() map[record.PublicKey]time.Time
-	CutOff() []string
-}
-
 func keyStart(k record.PublicKey) uint64 { return binary.BigEndian.Uint64(k[:]) }
 
 // lost returns HostReport.LostS. It has ages, because the clocks of hosts differ.
 func (o Responder) lost() map[uint64]uint32 {
-	absences, ok := o.Peers.(Absences)
-	if !ok {
-		return nil
-	}
 	ages := map[uint64]uint32{}
-	for k, at := range absences.LastHeard() {
+	for k, at := range o.Peers.LastHeard() {
 		ages[keyStart(k)] = uint32(time.Since(at) / time.Second)
 	}
 	return ages

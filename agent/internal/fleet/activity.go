@@ -88,10 +88,6 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 // askAbout asks each host about the paths that about returns for it, if there are any. A host that has failed gets more time than usual if
 // it is on a slow line or behind a relay.
 func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, usual time.Duration, about func(*hostProgress) []progress.PathVersion) {
-	ask := q.own.mirrorCalls().Activity
-	if ask == nil {
-		return
-	}
 	limitFor := func(h *hostProgress) (context.Context, context.CancelFunc) {
 		if h.hasFailed() {
 			return q.withPatience(ctx, h.key, usual)
@@ -104,7 +100,7 @@ func (q *Querier) askAbout(ctx context.Context, hosts []*hostProgress, usual tim
 			all.Go(func() {
 				ctx, cancel := limitFor(h)
 				defer cancel()
-				h.waiting, h.activity = ask(ctx, h.key, paths)
+				h.waiting, h.activity = q.own.Mirrors.AskActivity(ctx, h.key, paths)
 				if h.activity != nil && !h.hasFailed() { // it would be about another change
 					h.activity.Output = ""
 				}

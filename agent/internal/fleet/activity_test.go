@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
@@ -37,12 +38,29 @@ func TestG7_SharedOutputIsForWritersThatReadTheWholeMirror(t *testing.T) {
 	}
 }
 
+// countedMirrors counts the questions why a host waits.
+type countedMirrors struct {
+	Mirrors
+	asked *atomic.Int64
+}
+
+func (m countedMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+	m.asked.Add(1)
+	return "a reason", nil
+}
+
+// anyPeers can be embedded, unlike Peers, which has a method of its own name.
+type anyPeers = Peers
+
+type usualPatience struct{ anyPeers }
+
+func (usualPatience) WithPatience(ctx context.Context, _ record.PublicKey, usual time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, usual)
+}
+
 func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	var asked atomic.Int64
-	q := &Querier{own: Responder{WhyWaiting: func(context.Context, record.PublicKey, []progress.PathVersion) string {
-		asked.Add(1)
-		return "a reason"
-	}}}
+	q := &Querier{own: Responder{Mirrors: countedMirrors{asked: &asked}, Peers: usualPatience{}}}
 	fleetAt := func(stage progress.Stage, fault string) (hosts []*hostProgress) {
 		for range 3 * maxExplained {
 			last := progress.Progress{Of: []progress.Reached{{Stage: stage}}, Fault: fault}

@@ -19,14 +19,9 @@ const (
 	echoTimeout = 15 * time.Second // for an exchange that moves; one that does not fails after five seconds
 )
 
-// Echoer is Peers that can try the line to a member, as p2p.Node can. The method is not in Peers, which other programs implement.
-type Echoer interface {
-	Echo(ctx context.Context, member record.PublicKey) error
-}
-
 // echo exchanges large packets with some of the connected hosts, and notes the outcome in them. It takes them in the order of their
 // states, so those that sent no report come first.
-func (q *Querier) echo(ctx context.Context, line Echoer, hosts []*apiv1.Host) {
+func (q *Querier) echo(ctx context.Context, hosts []*apiv1.Host) {
 	connected := map[string]bool{}
 	for _, p := range q.own.Peers.Peers() {
 		connected[p.GetPeerId()] = p.GetConnected()
@@ -41,7 +36,7 @@ func (q *Querier) echo(ctx context.Context, line Echoer, hosts []*apiv1.Host) {
 		all.Go(func() {
 			key, err := record.ParsePublicKey(h.GetPeerId())
 			if err == nil {
-				err = line.Echo(ctx, key)
+				err = q.own.Peers.Echo(ctx, key)
 			}
 			switch {
 			case err == nil:

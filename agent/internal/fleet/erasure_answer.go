@@ -9,29 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
 )
 
 // A host answers the question about an erasure from its present state, and judges by the items in the question, signed or not. So the same
 // question gives the warnings before an admin signs, and the confirmation afterwards.
-
-// erasingStore is a kv.Store that carries out orders to erase.
-type erasingStore interface {
-	Erasures() *erasure.Set
-	Erasing(items []erasure.Item, empty []record.Tag) (obstacles []erasure.Obstacle, showsSingle bool, err error)
-}
-
-// slotTagger is a kv.Snapshot of such a store.
-type slotTagger interface {
-	SlotTags(key record.Tag) ([][]record.Tag, error)
-}
-
-var (
-	_ erasingStore = (*crdtstore.Store)(nil)
-	_ slotTagger   = (*crdtstore.Snapshot)(nil)
-)
 
 const (
 	// erasureTime is how long a host on a LAN has for its answer. It may wait two seconds for its services.
@@ -121,15 +104,10 @@ func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1
 	if err != nil {
 		return nil, false, err
 	}
-	store, storeErases := o.Store.(erasingStore)
-	inMirrors := o.mirrorCalls().Erasing
-	if !storeErases || inMirrors == nil {
-		return []erasure.Obstacle{{Reason: erasure.EarlierRelease}}, false, nil
-	}
-	ordered := store.Erasures()
+	ordered := o.Store.Erasures()
 	unordered := func(key record.Tag) bool { return !ordered.Has(key) }
 	skipsEmpty := slices.ContainsFunc(q.empty, unordered)
-	obstacles, showsSingle, err = store.Erasing(q.items, slices.DeleteFunc(q.empty, unordered))
+	obstacles, showsSingle, err = o.Store.Erasing(q.items, slices.DeleteFunc(q.empty, unordered))
 	if err != nil {
 		return nil, false, err
 	}
@@ -141,7 +119,7 @@ func (o Responder) erasing(ctx context.Context, asker record.PublicKey, m *apiv1
 		obstacles = append(obstacles, erasure.Obstacle{Reason: erasure.Behind})
 	}
 	if len(open) > 0 {
-		obstacles = append(obstacles, inMirrors(ctx, open, q.dirs)...)
+		obstacles = append(obstacles, o.Mirrors.Erasing(ctx, open, q.dirs)...)
 	}
 	return obstacles, showsSingle, nil
 }
@@ -153,13 +131,12 @@ func (o Responder) itemsOpenTo(asker record.PublicKey, ordered *erasure.Set, ite
 		return nil, err
 	}
 	defer snap.Close()
-	tagger, hasTags := snap.(slotTagger)
 	rights := o.Store.Policy()
 	hidden := func(tags []record.Tag) bool { return !rights.MayRead(asker, tags) }
 	for _, i := range items {
 		isOpen := ordered.Has(i.Path)
-		if !isOpen && hasTags {
-			lists, err := tagger.SlotTags(i.Path)
+		if !isOpen {
+			lists, err := snap.SlotTags(i.Path)
 			if err != nil {
 				return nil, err
 			}

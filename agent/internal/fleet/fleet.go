@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/erasure"
 	"syncagent/internal/progress"
 	"syncagent/internal/shell"
 	"syncagent/p2p"
@@ -24,7 +25,7 @@ import (
 // DefaultTimeout is how long hosts have to answer a question that waits for nothing, unless the request sets a timeout.
 const DefaultTimeout = 3 * time.Second
 
-// Peers is the part of a p2p.Node that the API uses.
+// Peers is the part of a p2p.Node that the API uses; see there for the methods.
 type Peers interface {
 	Peers() []*apiv1.Peer
 	Pause()
@@ -39,41 +40,60 @@ type Peers interface {
 	Waiting() []*apiv1.WaitingHost
 	// Report asks a member for its HostReport.
 	Report(ctx context.Context, peer record.PublicKey) ([]byte, error)
-}
-
-// AddressBook is Peers that know where other members are.
-type AddressBook interface {
+	// Ask sends a member a WaveQuestion, and returns its answer.
+	Ask(ctx context.Context, member record.PublicKey, question []byte) ([]byte, error)
+	// Echo tries the line to a member with large packets.
+	Echo(ctx context.Context, member record.PublicKey) error
+	// WithPatience returns a context that lasts longer than usual for a member on a slow line.
+	WithPatience(ctx context.Context, member record.PublicKey, usual time.Duration) (context.Context, context.CancelFunc)
+	// AskerSkew returns how far the clock of a member is ahead that has asked a question, also through a relay.
+	AskerSkew(member record.PublicKey) (skew time.Duration, known bool)
 	// MemberAddrs returns addresses of some other members, at which a new host can join.
 	MemberAddrs() []string
-}
 
-// Granter is an optional part of Mirrors.
-type Granter interface {
-	// Grant is Mirrors.Confirm for all fields of a request. MayWrite is nil unless that is for all hosts.
-	Grant(ctx context.Context, r *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
+	// When this host had all blocks of a member.
+	Hear(member record.PublicKey)
+	Heard() map[record.PublicKey]time.Time
+	CatchUpWith(ctx context.Context, member record.PublicKey) error
+
+	// The members that are not connected. In a sparse network, this host has not dialled all that it could.
+	LastHeard() map[record.PublicKey]time.Time
+	CutOff() []string
+	Sparse() bool
+	DialRest(context.Context)
+	Undialled(context.Context) []record.PublicKey
 }
 
 // Mirrors are the mirrors of the configuration.
 type Mirrors interface {
 	Status() ([]*apiv1.Mirror, []*apiv1.Trigger)
-	// Confirm agrees to the removals that a mirror holds. If mayWrite is not nil, it does so for all hosts, as far as the caller may
-	// write the paths.
-	Confirm(ctx context.Context, name string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
+	// Conflicts returns notices of the recent conflicts of mirrors in mode both, which name paths, and the number of all so far.
+	Conflicts() (notices []*apiv1.Alarm, total uint64)
+	// Stopped returns how far the services and paused mirrors had come when they stopped.
+	Stopped() []*apiv1.StoppedMirror
+	// SingleValues returns the paths of the mirrors that have one value, by their names.
+	SingleValues() map[string]string
+	// Confirm agrees to what a mirror holds. If mayWrite is not nil, it does so for all hosts, as far as the caller may write the paths.
+	Confirm(ctx context.Context, r *apiv1.ConfirmMirrorRequest, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
 	// Reset restarts a halted mirror with its directory as it is, and returns the effect on the files. With dryRun it changes nothing.
 	Reset(ctx context.Context, name string, dryRun bool) (*apiv1.ResetMirrorResponse, error)
 	// Ask has mirrors in other processes say how far they are with versions of paths. It waits a quarter of a second at most.
 	Ask(list []progress.PathVersion)
+	// Hurry is Ask for somebody who waits for the commands: the default debounce does not delay them.
+	Hurry(list []progress.PathVersion)
 	// Report takes the report of a mirror in another process, and returns the questions that wait for that mirror.
 	Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
 	// Progress returns how far the mirrors are with a version. Shown is the current version of its path; if visible is false, that is
 	// a delete.
 	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress
-}
-
-// Hurrier is implemented by Mirrors that run commands. It is apart because Mirrors is released, and cannot gain methods.
-type Hurrier interface {
-	// Hurry is Mirrors.Ask for somebody who waits for the commands: the default debounce does not delay them.
-	Hurry(list []progress.PathVersion)
+	// AskActivity asks a host, which may be this one, why its files wait for other hosts, and what its mirrors do with the paths.
+	AskActivity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (whyWaiting string, _ *apiv1.MirrorActivity)
+	// AskUses asks a host, which may be this one, how it uses some paths.
+	AskUses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error)
+	// LeaveLocks takes this host out of all restart locks until stay is called, which is set even with an error.
+	LeaveLocks(ctx context.Context) (stay func(), err error)
+	// Erasing returns why the mirrors keep this host from confirming the erasure of some items.
+	Erasing(ctx context.Context, items []erasure.Item, dirs []record.Tag) []erasure.Obstacle
 }
 
 // MirrorProgress is how far all mirrors of this host are with one path.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 )
 
@@ -17,11 +16,6 @@ const (
 	fetchedWithin = 15 * time.Second
 	fetchedPoll   = 100 * time.Millisecond
 )
-
-// Hearer is a Peers that can have a member compare its blocks with those of this host now, see p2p.Node.Hear.
-type Hearer interface {
-	Hear(member record.PublicKey)
-}
 
 // compactUntil compacts the chains of a host that has left, and waits until a member has fetched the result. The values are safe by
 // then, so a failure costs only room, and is only logged.
@@ -39,9 +33,7 @@ func (o Responder) compactUntil(ctx context.Context, end time.Time) {
 		if len(members) == 0 {
 			return
 		}
-		if h, ok := o.Peers.(Hearer); ok {
-			h.Hear(members[0])
-		}
+		o.Peers.Hear(members[0])
 		if !pause.For(ctx, fetchedPoll) {
 			return
 		}

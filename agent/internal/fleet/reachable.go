@@ -50,31 +50,14 @@ func (q *Querier) connected(hosts []*hostProgress, anyway ...record.PublicKey) [
 	})
 }
 
-// Crowd is a Peers that may not have dialled all members that it could.
-type Crowd interface {
-	Sparse() bool
-	DialRest(context.Context)
-	Undialled(context.Context) []record.PublicKey
-}
-
 // undialled returns the members that a wait for connected hosts covers even if this host is not connected to them. In a large network,
 // these include the members that are connected now: an idle connection may end at any moment, and its member must not drop out of the wait.
 func (q *Querier) undialled(ctx context.Context) []record.PublicKey {
-	crowd, ok := q.own.Peers.(Crowd)
-	if !ok {
-		return nil
-	}
 	var running []record.PublicKey
-	if crowd.Sparse() {
+	if q.own.Peers.Sparse() {
 		running = q.own.connectedMembers()
 	}
-	return append(running, crowd.Undialled(ctx)...)
-}
-
-// Sparse reports whether a network is so large that running members need not be connected.
-func Sparse(peers Peers) bool {
-	crowd, ok := peers.(Crowd)
-	return ok && crowd.Sparse()
+	return append(running, q.own.Peers.Undialled(ctx)...)
 }
 
 // stillUndialled returns the members in before that can still be reached through others.

@@ -10,7 +10,6 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
@@ -53,7 +52,7 @@ func (o Responder) report() *apiv1.HostReport {
 	r := &apiv1.HostReport{
 		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(), Admins: acl.PeerIDs(admins.Keys()), AdminsFixed: admins.IsFixed(),
 		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
-		Ready:   o.Serves() && !kv.Unsynced(o.Store),
+		Ready:   o.Serves() && !o.Store.Unsynced(),
 		Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
 		BlockDigest: hex.EncodeToString(stats.BlockDigest[:]),
 	}

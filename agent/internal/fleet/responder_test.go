@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -17,11 +16,8 @@ type skewedNetwork struct {
 	behind time.Duration
 }
 
-func (n *skewedNetwork) Peers() []*apiv1.Peer {
-	if n.behind == 0 {
-		return nil
-	}
-	return []*apiv1.Peer{{PeerId: fake.SamplePeers["web2"], Connected: true, ClockSkewMs: new(float64(-n.behind.Milliseconds()))}}
+func (n *skewedNetwork) AskerSkew(record.PublicKey) (time.Duration, bool) {
+	return -n.behind, n.behind != 0
 }
 
 func TestHostDoesNotConfirmAValueThatOnlyItsClockHasExpired(t *testing.T) {
@@ -39,8 +35,8 @@ func TestHostDoesNotConfirmAValueThatOnlyItsClockHasExpired(t *testing.T) {
 		{"expired here only", now.Add(-time.Hour), 2 * time.Hour, false},
 		{"expired on both", now.Add(-3 * time.Hour), 2 * time.Hour, true},
 		{"equal clocks", now.Add(-time.Millisecond), 5 * time.Millisecond, true},
-		{"asked through a relay", now.Add(-time.Hour), 0, false},
-		{"deleted, asked through a relay", time.Time{}, 0, true},
+		{"its clock is unknown", now.Add(-time.Hour), 0, false},
+		{"deleted, its clock is unknown", time.Time{}, 0, true},
 		{"deleted", time.Time{}, 2 * time.Hour, true},
 	} {
 		s := newHost(t, &skewedNetwork{behind: c.behind})

@@ -18,20 +18,14 @@ import (
 // strandedPatience is how long the guard of a policy change waits for hosts that are connecting, or fetching values.
 const strandedPatience = 2 * time.Second
 
-// WithdrawnLister is a part of crdtstore.Snapshot that kv.Snapshot, which is public, cannot gain.
-type WithdrawnLister interface {
-	StrandedOrWithdrawn(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
-}
-
 // Stranded counts the values that may end up on no member under another policy. Unread are those that no host could keep, and
 // undelivered those that no remaining host confirms. Without ask, no host is asked and undelivered is nil.
 func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Policy, ask bool) (unread, undelivered *apiv1.Stranded, err error) {
 	unread = &apiv1.Stranded{}
 	g := o.newGuard(ctx, next)
 	list := snap.Stranded
-	wider, can := snap.(WithdrawnLister)
-	if can && ask && o.removesHider(ctx, next) {
-		list, g.hiderGoes = wider.StrandedOrWithdrawn, true
+	if ask && o.removesHider(ctx, next) {
+		list, g.hiderGoes = snap.StrandedOrWithdrawn, true
 	}
 	err = list(ctx, next, func(v crdtstore.StrandedValue) error {
 		switch {

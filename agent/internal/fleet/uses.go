@@ -66,15 +66,11 @@ func (q *Querier) readablePaths(c *access.Caller, paths []string) (placed []prog
 
 // askUses asks a host about the paths that it may read. The others are sent empty, so that all keep their places.
 func (q *Querier) askUses(ctx context.Context, h *hostProgress, paths []string) (*apiv1.FileUses, error) {
-	ask := q.own.mirrorCalls().Uses
-	if ask == nil {
-		return nil, nil
-	}
 	rights, readable := q.values.Store.Policy(), make([]string, len(paths))
 	for i, path := range paths {
 		if rights.MayReadPath(h.key, path) {
 			readable[i] = path
 		}
 	}
-	return ask(ctx, h.key, readable)
+	return q.own.Mirrors.AskUses(ctx, h.key, readable)
 }

@@ -59,7 +59,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		return respond(q.waitUnchanged(ctx, r.Msg, placed, stage, timeout))
 	}
 	began := time.Now()
-	if !q.isLocal(r.Msg, stage, paths) && !awaitEnd(ctx, timeout, func() bool { return kv.Unsynced(q.values.Store) }) {
+	if !q.isLocal(r.Msg, stage, paths) && !awaitEnd(ctx, timeout, func() bool { return q.values.Store.Unsynced() }) {
 		return nil, &api.Error{Code: api.CodeReplicas, Message: firstsync.Cause + ", so it knows neither the other hosts nor their policy",
 			Hint: "the others get the write when this host reaches one of them; `syncagent status` says what it waits for"}
 	}
@@ -190,7 +190,7 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 	ctx, cancel := context.WithTimeout(ctx, timeForLastLook(ctx))
 	defer cancel()
 	var mayRun []record.PublicKey // without a connection
-	if Sparse(q.own.Peers) {
+	if q.own.Peers.Sparse() {
 		for _, h := range hosts {
 			if !errors.Is(h.err, p2p.ErrNotConnected) {
 				mayRun = append(mayRun, h.key)

@@ -8,20 +8,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// changeLister is a Snapshot that knows its recent changes, as a crdtstore.Snapshot does. Snapshot is public, and cannot gain the method.
-type changeLister interface {
-	ChangedAfter(cursor string) (paths []string, err error)
-}
-
 var errChangesUnknown = fmt.Errorf("%w: the changes after it are not known one by one; list all", crdtstore.ErrBadCursor)
-
-// changedAfter returns the paths that have changed between a cursor of the store and a snapshot.
-func changedAfter(snap Snapshot, cursor string) ([]string, error) {
-	if l, ok := snap.(changeLister); ok {
-		return l.ChangedAfter(cursor)
-	}
-	return nil, errChangesUnknown
-}
 
 // changed calls fn for the paths that have changed after a cursor of the store, if they lie at or below one of the prefixes or if there are none.
 func (b *Reading) changed(cursor string, prefixes []string, values bool, fn func(crdtstore.Item) error) error {
@@ -33,7 +20,7 @@ func (b *Reading) changed(cursor string, prefixes []string, values bool, fn func
 		}
 		wanted[clean] = true
 	}
-	paths, err := changedAfter(b.Snapshot, cursor)
+	paths, err := b.Snapshot.ChangedAfter(cursor)
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func (d *Direct) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv
 	o := crdtstore.WatchOptions{Prefixes: r.GetPrefixes(), Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable(), Reached: reached}
 	return d.service.Store.Watch(ctx, o, func(e crdtstore.Event) error {
 		event := l.event(&e)
-		event.Incoming = o.Durable && anyIncoming(d.service.Store)
+		event.Incoming = o.Durable && d.service.Store.AnyIncoming()
 		return fn(event)
 	})
 }
@@ -104,7 +104,7 @@ func (d *Direct) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv
 // View calls fn with a Direct whose reads are all of one state of the store, and returns the cursor of that state. Fn may make one
 // call at a time.
 func (d *Direct) View(fn func(*Direct) error) (cursor string, err error) {
-	unsynced := Unsynced(d.service.Store) // a sync that ends later does not fill this snapshot
+	unsynced := d.service.Store.Unsynced() // a sync that ends later does not fill this snapshot
 	snap, err := d.service.Store.Snapshot()
 	if err != nil {
 		return "", err
@@ -122,6 +122,10 @@ type oneState struct {
 }
 
 func (s oneState) Snapshot() (Snapshot, error) { return s.snap, nil }
+func (s oneState) Unsynced() bool              { return s.unsynced }
+
+// AwaitFirstSync does not wait, because the state cannot change.
+func (oneState) AwaitFirstSync(context.Context) {}
 
 // sharedSnapshot stays open until View ends.
 type sharedSnapshot struct {

@@ -16,25 +16,6 @@ import (
 
 // This file has the calls of the service Erasures that need only this host.
 
-// eraser is a Store that takes orders to erase.
-type eraser interface {
-	PublishOrder(ctx context.Context, w *record.Write) error
-	Orders() ([]erasure.Order, error)
-}
-
-// erasurePlanner is a Snapshot of such a store.
-type erasurePlanner interface {
-	PlanErasure(ctx context.Context, path string, recursive bool) ([]erasure.PathPlan, error)
-	HasSlotFrom(key record.Tag, v record.Version) (bool, error)
-}
-
-var _ erasurePlanner = (*crdtstore.Snapshot)(nil)
-
-// errCannotErase is the answer of an agent whose store is not a real one.
-func errCannotErase() error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("this agent cannot erase"))
-}
-
 const (
 	maxPlannedVersions = 1000 // that are listed for one path
 	plannedAtOnce      = 64   // paths in one message
@@ -82,7 +63,7 @@ func (s *Service) planErasure(ctx context.Context, r *apiv1.ErasurePlanRequest) 
 	}
 	var plans []erasure.PathPlan
 	untilArrived(ctx, func() bool {
-		err = s.withPlanner(func(snap erasurePlanner) (err error) {
+		err = s.withSnapshot(func(snap Snapshot) (err error) {
 			plans, err = snap.PlanErasure(ctx, path, r.GetRecursive())
 			return err
 		})
@@ -100,17 +81,13 @@ func (s *Service) planErasure(ctx context.Context, r *apiv1.ErasurePlanRequest) 
 	return plans, err
 }
 
-func (s *Service) withPlanner(fn func(erasurePlanner) error) error {
+func (s *Service) withSnapshot(fn func(Snapshot) error) error {
 	snap, err := s.Store.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close()
-	planner, ok := snap.(erasurePlanner)
-	if !ok {
-		return errCannotErase()
-	}
-	return fn(planner)
+	return fn(snap)
 }
 
 func (l *Labels) planned(p *erasure.PathPlan) *apiv1.PlannedErasure {
@@ -135,11 +112,7 @@ func (s *Service) Publish(ctx context.Context, r *connect.Request[apiv1.PublishO
 	if w.Sig == nil { // it would be taken for our own
 		return nil, BadRequest("order: it has no signature of an admin")
 	}
-	store, ok := s.Store.(eraser)
-	if !ok {
-		return nil, errCannotErase()
-	}
-	err = store.PublishOrder(ctx, w)
+	err = s.Store.PublishOrder(ctx, w)
 	if errors.Is(err, record.ErrFormat) {
 		return nil, BadRequest("order: %v", err)
 	}
@@ -148,11 +121,7 @@ func (s *Service) Publish(ctx context.Context, r *connect.Request[apiv1.PublishO
 
 // Orders streams the accepted orders.
 func (s *Service) Orders(_ context.Context, _ *connect.Request[apiv1.OrdersRequest], stream *connect.ServerStream[apiv1.OrdersResponse]) error {
-	store, ok := s.Store.(eraser)
-	if !ok {
-		return errCannotErase()
-	}
-	orders, err := store.Orders()
+	orders, err := s.Store.Orders()
 	if err != nil {
 		return err
 	}
@@ -174,7 +143,7 @@ func (s *Service) Orders(_ context.Context, _ *connect.Request[apiv1.OrdersReque
 
 // unfounded returns the floors at or above which this host knows no version. A thief of the admin key may have invented them.
 func (s *Service) unfounded(items []erasure.Item) (floors []erasure.Item, err error) {
-	err = s.withPlanner(func(snap erasurePlanner) error {
+	err = s.withSnapshot(func(snap Snapshot) error {
 		for _, i := range items {
 			if !i.IsFloor() {
 				continue

@@ -4,21 +4,8 @@ import (
 	"context"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
-
-// receiver is a Store that knows which large values are on their way.
-type receiver interface {
-	AnyIncoming() bool
-	IncomingBelow(prefix string) ([]crdtstore.Incoming, error)
-}
-
-// anyIncoming returns Event.incoming.
-func anyIncoming(s Store) bool {
-	store, ok := s.(receiver)
-	return ok && store.AnyIncoming()
-}
 
 // Incoming returns KnownResponse.incoming for a prefix.
 func (d *Direct) Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error) {
@@ -26,15 +13,14 @@ func (d *Direct) Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownRes
 }
 
 func (s *Service) incoming(ctx context.Context, prefix string) (list []*apiv1.KnownResponse_Incoming, err error) {
-	store, ok := s.Store.(receiver)
-	if !ok || prefix == "" {
+	if prefix == "" {
 		return nil, nil
 	}
 	prefix, err = record.CleanPrefix(prefix)
 	if err != nil {
 		return nil, err
 	}
-	values, err := store.IncomingBelow(prefix)
+	values, err := s.Store.IncomingBelow(prefix)
 	if err != nil || len(values) == 0 {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package kv
 import (
 	"context"
 	"errors"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -97,12 +96,8 @@ func addLifetime(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string,
 		}
 		answer.Expired = item.Deleted && !item.Expires.IsZero()
 	}
-	r, ok := snap.(renewals)
-	if !ok {
-		return nil
-	}
-	expires, renewed, as := r.Lifetime(path, v)
-	answer.Extends = shown && r.Extends(path, v)
+	expires, renewed, as := snap.Lifetime(path, v)
+	answer.Extends = shown && snap.Extends(path, v)
 	if !as.IsZero() {
 		answer.RenewedAs = as.String()
 	}
@@ -124,29 +119,14 @@ func heldVersion(snap Snapshot, path string, v record.Version) (crdtstore.Item, 
 	return item, err
 }
 
-// Methods that some snapshots have. Snapshot cannot grow, since programs may implement it.
-type (
-	revocations interface {
-		Revoked(path string, v record.Version) (bool, error)
-	}
-	renewals interface {
-		Lifetime(path string, v record.Version) (expires, renewed time.Time, as record.Version)
-		Extends(path string, v record.Version) bool
-	}
-	rollouts interface {
-		ByRollout(path string, v record.Version) (bool, error)
-		Missed(path string, v record.Version) bool
-	}
-)
-
 // explain adds to an answer why the path shows another version than v, where a mirror that holds changes back has to know that.
 func explain(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string, v, shown record.Version, visible bool) (err error) {
-	if r, ok := snap.(revocations); ok && !v.IsZero() {
-		answer.Revoked, err = r.Revoked(path, v)
+	if !v.IsZero() {
+		answer.Revoked, err = snap.Revoked(path, v)
 	}
-	if r, ok := snap.(rollouts); ok && err == nil {
-		answer.Rollout, err = r.ByRollout(path, shown)
-		answer.MissedRollout = !answer.GetRollout() && r.Missed(path, shown)
+	if err == nil {
+		answer.Rollout, err = snap.ByRollout(path, shown)
+		answer.MissedRollout = !answer.GetRollout() && snap.Missed(path, shown)
 	}
 	if err != nil || shown.IsZero() {
 		return err

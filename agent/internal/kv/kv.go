@@ -147,7 +147,7 @@ func (s *Service) readable(ctx context.Context, path string) (Snapshot, error) {
 	if err := s.checkFiles(ctx, path); err != nil {
 		return nil, err
 	}
-	unsynced := Unsynced(s.Store)
+	unsynced := s.Store.Unsynced()
 	snap, err := s.snapshotFor(ctx, path)
 	if err != nil || !unsynced {
 		return snap, err

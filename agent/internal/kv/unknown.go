@@ -22,19 +22,6 @@ import (
 // patience is how long a call waits for a value that is on its way before it says so. A block usually comes just before its values.
 const patience = 2 * time.Second
 
-// lookups is a Snapshot that knows what it lacks, as a crdtstore.Snapshot does. Snapshot is public, and cannot gain the methods.
-type lookups interface {
-	Lookup(path string) (crdtstore.Lookup, error)
-	Gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error)
-}
-
-// fullDisks is a Snapshot that can name the values for which its disk has no room.
-type fullDisks interface {
-	WithoutRoom(ctx context.Context, q crdtstore.GapQuery) ([]string, error)
-}
-
-var _ fullDisks = (*crdtstore.Snapshot)(nil)
-
 // patienceOf returns the patience of a call. It leaves a caller in haste half of its time, for the answer.
 func patienceOf(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
@@ -60,22 +47,6 @@ func notArrived(err error) bool {
 	return ok && (unknown.Reason == crdtstore.NotArrived || unknown.Reason == crdtstore.NotSynced)
 }
 
-// newStore is a Store that can tell whether it has had its first sync.
-type newStore interface{ Unsynced() bool }
-
-var _ newStore = (*crdtstore.Store)(nil)
-
-// syncAwaiter is a newStore whose state can change, unlike that of Direct.View.
-type syncAwaiter interface{ AwaitFirstSync(context.Context) }
-
-var _ syncAwaiter = (*crdtstore.Store)(nil)
-
-// Unsynced reports whether a store is that of a new host before the end of its first sync.
-func Unsynced(s Store) bool {
-	store, ok := s.(newStore)
-	return ok && store.Unsynced()
-}
-
 // checkFiles keeps mirrors and templates away from the store of a new host. They follow what is shown, so they would take it for empty.
 func (s *Service) checkFiles(ctx context.Context, path string) error {
 	if !s.Files || !s.direct && s.Store.Policy() == nil { // the error of the policy says more
@@ -86,16 +57,16 @@ func (s *Service) checkFiles(ctx context.Context, path string) error {
 
 // CheckSynced waits briefly for the first sync of a new host, and then returns an error about a path.
 func CheckSynced(ctx context.Context, s Store, path string) error {
-	if store, ok := s.(syncAwaiter); ok && Unsynced(s) {
+	if s.Unsynced() {
 		waiting, cancel := context.WithTimeout(ctx, patienceOf(ctx))
 		defer cancel()
-		store.AwaitFirstSync(waiting)
+		s.AwaitFirstSync(waiting)
 	}
 	return errIfUnsynced(s, path)
 }
 
 func errIfUnsynced(s Store, path string) error {
-	if Unsynced(s) {
+	if s.Unsynced() {
 		return &crdtstore.UnknownError{Path: path, Reason: crdtstore.NotSynced}
 	}
 	return nil
@@ -103,11 +74,7 @@ func errIfUnsynced(s Store, path string) error {
 
 // lookupError returns an *crdtstore.UnknownError unless the snapshot shows the newest version of a path.
 func lookupError(snap Snapshot, path string) error {
-	store, ok := snap.(lookups)
-	if !ok {
-		return nil
-	}
-	l, err := store.Lookup(path)
+	l, err := snap.Lookup(path)
 	if err == nil {
 		_, err = l.Present()
 	}
@@ -176,28 +143,20 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 	default:
 		q.Prefixes = b.readableParts(s.Store.Policy())
 	}
-	found, err := b.gaps(ctx, q)
+	found, err := b.Snapshot.Gaps(ctx, q)
 	out := &apiv1.Gaps{
 		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
 		Lost:      found.Lost,
 		NotSynced: found.NotSynced,
 	}
-	store, canName := b.Snapshot.(fullDisks)
-	if canName && err == nil && found.NotArrived > 0 && r.GetNames() {
-		out.WithoutRoom, err = store.WithoutRoom(ctx, q)
+	if err == nil && found.NotArrived > 0 && r.GetNames() {
+		out.WithoutRoom, err = b.Snapshot.WithoutRoom(ctx, q)
 		out.WithoutRoom = slices.DeleteFunc(out.WithoutRoom, b.hidden)
 	}
 	if found.NotReadable > 0 {
 		out.Readers = s.hostsWith(ctx, toRead, b.Prefix)
 	}
 	return out, err
-}
-
-func (b *Reading) gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error) {
-	if store, ok := b.Snapshot.(lookups); ok {
-		return store.Gaps(ctx, q)
-	}
-	return crdtstore.Gaps{}, nil
 }
 
 // readableParts returns the prefix if the caller may read all of it, and otherwise the prefixes of rules below it that the caller may read.

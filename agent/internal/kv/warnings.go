@@ -11,11 +11,6 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// modeKeeper is a Store that can tell which modes it does not know, as a crdtstore.Store does.
-type modeKeeper interface {
-	UnknownModes(paths []string) ([]string, error)
-}
-
 // Warnings is what the author of a write must be told, although the write succeeds.
 type Warnings struct {
 	ModeUnknown []string // puts that keep the mode of their path, which this agent cannot know
@@ -25,7 +20,7 @@ type Warnings struct {
 
 // Warnings returns those for ops. Call it before the write, which replaces the versions that they are about.
 func (s *Service) Warnings(ctx context.Context, ops []crdtstore.Op) Warnings {
-	w := Warnings{NotSynced: Unsynced(s.Store)}
+	w := Warnings{NotSynced: s.Store.Unsynced()}
 	var keepMode []string
 	p, c := s.Store.Policy(), access.CallerOf(ctx)
 	if p == nil {
@@ -47,10 +42,8 @@ func (s *Service) Warnings(ctx context.Context, ops []crdtstore.Op) Warnings {
 			w.ModeUnknown = append(w.ModeUnknown, op.Path)
 		}
 	}
-	if store, ok := s.Store.(modeKeeper); ok {
-		unknown, _ := store.UnknownModes(keepMode) // the write reads the same rows, and reports the error
-		w.ModeUnknown = append(w.ModeUnknown, unknown...)
-	}
+	unknown, _ := s.Store.UnknownModes(keepMode) // the write reads the same rows, and reports the error
+	w.ModeUnknown = append(w.ModeUnknown, unknown...)
 	return w
 }
 

@@ -72,7 +72,7 @@ func (w *watcher) samePolicySince(cursor string) bool {
 		return false
 	}
 	defer snap.Close()
-	_, err = changedAfter(snap, cursor)
+	_, err = snap.ChangedAfter(cursor)
 	return err == nil
 }
 
@@ -123,7 +123,7 @@ func (w *watcher) event(e crdtstore.Event) error {
 		e.Item.Value = bytes.Clone(e.Item.Value) // the store's until this returns
 		e.Cursor = cursorFor(w.caller, e.Cursor)
 		event := w.labels.event(&e)
-		event.Incoming = w.durable && anyIncoming(w.store)
+		event.Incoming = w.durable && w.store.AnyIncoming()
 		w.message.Events = append(w.message.Events, event)
 		w.size += len(e.Item.Path) + len(e.Item.Value) + 320
 	} else if n := len(w.message.Events); n > 0 { // the write's last event was not for this caller

@@ -127,7 +127,7 @@ func (s *Service) checkWhole(ctx context.Context, b *Reading, p *acl.Policy) err
 		return nil
 	}
 	if c.whole == api.WholeValues {
-		found, err := b.gaps(ctx, crdtstore.GapQuery{Prefixes: beyond})
+		found, err := b.Snapshot.Gaps(ctx, crdtstore.GapQuery{Prefixes: beyond})
 		if err != nil || found.NotReadable == 0 {
 			return err
 		}
