@@ -32,9 +32,10 @@ func errKeyTookInput() error {
 }
 
 // Open is OpenFile for an input that may be -, standard input. The command can be interrupted while it waits for a pipe or reads a device.
+// The result is an io.Seeker only if the input is a regular file.
 func (env *Env) Open(what, name string) (io.ReadCloser, error) {
 	if name == "-" {
-		return io.NopCloser(env.Stdin), nil
+		return env.Stdin.open(), nil
 	}
 	if userfile.IsRegular(userfile.ExpandHome(name)) {
 		return OpenFile(what, name)

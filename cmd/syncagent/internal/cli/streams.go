@@ -97,6 +97,23 @@ func (i *Input) Read(b []byte) (n int, err error) {
 	}
 }
 
+// open returns the input for Env.Open. Closing it has no effect.
+func (i *Input) open() io.ReadCloser {
+	unclosed := io.NopCloser(i)
+	file, isFile := i.r.(*os.File)
+	if !isFile {
+		return unclosed
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return unclosed
+	}
+	return struct {
+		io.ReadCloser
+		io.Seeker
+	}{unclosed, file}
+}
+
 // IsTerminal reports whether the input is a terminal.
 func (i *Input) IsTerminal() bool { return isTerminal(i.r) }
 

@@ -11,15 +11,11 @@ package convert
 import (
 	"bufio"
 	"bytes"
-	"compress/bzip2"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
 	"slices"
-
-	"github.com/klauspost/compress/zstd"
 
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
@@ -48,6 +44,8 @@ type Value struct {
 type format struct {
 	name   string // of --format
 	binary bool
+	whole  bool              // see Stream.Whole
+	hasEnd func(*start) bool // see Stream.HasEnd
 	is     func(*start) bool // reports whether an input begins like this; nil: the format has to be named
 	read   func(*bufio.Reader, func(*Value) error) error
 }
@@ -55,16 +53,22 @@ type format struct {
 // formats are tried in this order.
 func formats() []format {
 	return []format{
-		{"tar", true, isTar, readTar},
-		{"json", false, isLines, readLines},
-		{"consul", false, isConsul, whole(readConsul)},
-		{"etcd", false, isEtcd, whole(readEtcd)},
-		{"kubernetes", false, isKubernetes, whole(readKubernetes)},
-		{"vault", false, isVault, whole(readVault)},
-		{"env", false, nil, whole(readEnv)},
-		{"yaml", false, nil, whole(readYAML)},
+		{"tar", true, false, always, isTar, readTar},
+		{"json", false, false, never, isLines, readLines},
+		{"consul", false, true, always, isConsul, whole(readConsul)},
+		{"etcd", false, true, always, isEtcd, whole(readEtcd)},
+		{"kubernetes", false, true, inBraces, isKubernetes, whole(readKubernetes)},
+		{"vault", false, true, always, isVault, whole(readVault)},
+		{"env", false, true, never, nil, whole(readEnv)},
+		{"yaml", false, true, inBraces, nil, whole(readYAML)},
 	}
 }
+
+func always(*start) bool { return true }
+func never(*start) bool  { return false }
+
+// inBraces reports whether a text that may be YAML is an object that needs its closing brace, as in JSON.
+func inBraces(s *start) bool { return bytes.HasPrefix(s.text, []byte("{")) }
 
 // Names returns the names of the formats.
 func Names() (names []string) {
@@ -77,15 +81,21 @@ func Names() (names []string) {
 // shortLine has room for a JSON line with a value of up to 256 KiB, and for what tells a format.
 const shortLine = 512 << 10
 
-// Read calls fn for each value of an input, which may be compressed. Without a name it recognises the format.
-func Read(r io.Reader, name string, fn func(*Value) error) error {
-	in, err := unpack(bufio.NewReaderSize(r, shortLine))
-	if err != nil {
-		return err
-	}
+// Stream is an input whose format is known.
+type Stream struct {
+	HasEnd bool // the format marks its end, so Read fails if the input is cut off
+	Whole  bool // Read passes no value on until it has checked all of them
+
+	in   *bufio.Reader
+	read func(*bufio.Reader, func(*Value) error) error
+}
+
+// Open reads the beginning of an input, which may be compressed. Without a name it recognises the format.
+func Open(r io.Reader, name string) (*Stream, error) {
+	in := unpack(bufio.NewReaderSize(r, shortLine))
 	head, broken := in.Peek(shortLine)
 	if bad := foreign(head); bad != nil {
-		return bad
+		return nil, bad
 	}
 	s := newStart(head)
 	for _, f := range formats() {
@@ -95,34 +105,16 @@ func Read(r io.Reader, name string, fn func(*Value) error) error {
 		if !f.binary {
 			in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
 		}
-		return f.read(in, fn)
+		return &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, in: in, read: f.read}, nil
 	}
 	if len(s.text) == 0 && broken != nil && !errors.Is(broken, io.EOF) {
-		return errorf("%v", broken)
+		return nil, errorf("%v", broken)
 	}
-	return unknown(s)
+	return nil, unknown(s)
 }
 
-// unpack returns the content of compressed input, and other input as it is.
-func unpack(in *bufio.Reader) (*bufio.Reader, error) {
-	head, _ := in.Peek(4)
-	var content io.Reader
-	var err error
-	switch {
-	case bytes.HasPrefix(head, []byte("\x1f\x8b")):
-		content, err = gzip.NewReader(in)
-	case bytes.HasPrefix(head, []byte("BZh")):
-		content = bzip2.NewReader(in)
-	case bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")):
-		content, err = zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
-	default:
-		return in, nil
-	}
-	if err != nil {
-		return nil, errorf("%v", err)
-	}
-	return bufio.NewReaderSize(content, shortLine), nil
-}
+// Read calls fn for each value. It can be called once.
+func (s *Stream) Read(fn func(*Value) error) error { return s.read(s.in, fn) }
 
 // start is what an input begins with.
 type start struct {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"path"
 	"strings"
 
@@ -66,14 +65,15 @@ func skipPadding(in *bufio.Reader) error {
 }
 
 func readArchive(in io.Reader, fn func(*Value) error) error {
-	counted := &io.LimitedReader{R: in, N: math.MaxInt64} // N counts down
-	t := tar.NewReader(counted)
+	read := &position{in: in}
+	t := tar.NewReader(read)
 	private := map[string]bool{} // directories, which come before their files
 	for {
-		before := counted.N
+		next := (read.offset + tarBlock - 1) / tarBlock * tarBlock // where the next header begins
 		h, err := t.Next()
 		if errors.Is(err, io.EOF) {
-			if before-counted.N < tarBlock { // no block of zeros, which ends an archive
+			// A block of zeros ends an archive. Next also returns io.EOF if the input ends in padding, or after an extended header.
+			if read.offset < next+tarBlock || read.dataEnd > next {
 				return errorf("tar: it is cut off")
 			}
 			return nil
@@ -94,6 +94,22 @@ func readArchive(in io.Reader, fn func(*Value) error) error {
 			return at("tar", err)
 		}
 	}
+}
+
+// position tracks how far an input was read.
+type position struct {
+	in      io.Reader
+	offset  int64
+	dataEnd int64 // only zeros were read from this offset on
+}
+
+func (p *position) Read(b []byte) (int, error) {
+	n, err := p.in.Read(b)
+	if data := bytes.TrimRight(b[:n], "\x00"); len(data) > 0 {
+		p.dataEnd = p.offset + int64(len(data))
+	}
+	p.offset += int64(n)
+	return n, err
 }
 
 // member returns a file of an archive, or nil for a record that is none.

@@ -1,11 +1,9 @@
 package datacmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +28,7 @@ type importOptions struct {
 	writer.Options
 	writer.ImportOptions
 	watch        bool
+	trustPipe    bool
 	format, mode string
 }
 
@@ -64,6 +63,7 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	}
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty or seems to be at the wrong depth")
+	cmd.Flags().BoolVar(&o.trustPipe, "trust-pipe", false, "with --delete, accept a pipe whose format has no end marker, such as JSON lines")
 	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be written and deleted, but change nothing")
 	o.ImportOptions.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "continue, and follow all changes in DIR")
@@ -80,13 +80,16 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	cmd.MarkFlagsMutuallyExclusive("watch", "mode")
 	o.AddKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
-	cli.GroupFlags(cmd, "the input", "follow-links", "include", "exclude", "format")
+	cli.GroupFlags(cmd, "the input", "follow-links", "include", "exclude", "format", "trust-pipe")
 	return cmd
 }
 
 func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
 	if err := cmp.Or(o.Check(env), o.parseMode()); err != nil {
 		return err
+	}
+	if !o.Delete {
+		env.Ignored("only --delete needs to know that the input is complete", "trust-pipe")
 	}
 	w, err := writer.New(ctx, env, o.Options)
 	if err != nil {
@@ -157,19 +160,7 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		}
 		return o.directory(files), nil
 	}
-	stream, err := env.Open("input", name)
-	if err != nil {
-		return in, err
-	}
-	kept := &keptStream{rest: stream}
-	shelter := o.shelter(name)
-	read := func(fn func(*convert.Value) error) error {
-		return convert.Read(kept.reader(), o.format, func(v *convert.Value) error {
-			v.Shelter = cmp.Or(v.Shelter, shelter)
-			return fn(v)
-		})
-	}
-	return writer.Input{Read: read, Keep: kept.keep, Close: stream.Close}, nil
+	return openStream(env, name, o)
 }
 
 // directory returns the input that has the files of a directory.
@@ -266,32 +257,4 @@ func badImport(bad *api.Error, file, prefix string) *api.Error {
 func oneOf(words []string) string {
 	last := len(words) - 1
 	return strings.Join(words[:last], ", ") + " or " + words[last]
-}
-
-// maxKeptStream is how much of a stream an import keeps in order to read it twice. It stays in memory, because it may have secrets.
-const maxKeptStream = 256 << 20
-
-// keptStream is a stream that can be read again from its beginning, after keep has succeeded.
-type keptStream struct {
-	kept []byte
-	rest io.Reader
-}
-
-// keep reads ahead, and reports whether that has reached the end.
-func (s *keptStream) keep() bool {
-	var err error
-	s.kept, err = io.ReadAll(io.LimitReader(s.rest, maxKeptStream+1))
-	whole := err == nil && len(s.kept) <= maxKeptStream
-	if whole {
-		s.rest = nil
-	}
-	return whole
-}
-
-// reader returns the stream. It must not be called after keep has failed.
-func (s *keptStream) reader() io.Reader {
-	if s.rest == nil {
-		return bytes.NewReader(s.kept)
-	}
-	return s.rest
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
@@ -33,7 +35,7 @@ func TestImportKeepsWhatOthersAddMeanwhile(t *testing.T) {
 		return input.Read(p)
 	})
 	var stderr bytes.Buffer
-	if code := run(t.Context(), []string{"--socket", socket, "import", "-", "/app", "--delete"}, stdin, io.Discard, &stderr); code != cli.ExitOK {
+	if code := run(t.Context(), []string{"--socket", socket, "import", "-", "/app", "--delete", "--trust-pipe"}, stdin, io.Discard, &stderr); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
 	if got := agent.Paths(); !slices.Equal(got, []string{"/app/a", "/app/new"}) {
@@ -41,25 +43,33 @@ func TestImportKeepsWhatOthersAddMeanwhile(t *testing.T) {
 	}
 }
 
+// interrupting is an agent that interrupts the command at its second write.
+type interrupting struct {
+	*clitest.Agent
+	interrupt func()
+}
+
+func (a interrupting) Batch(ctx context.Context, r *connect.Request[apiv1.BatchRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	if len(a.Paths()) == 0 {
+		return a.Agent.Batch(ctx, r)
+	}
+	a.interrupt()
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
 func TestInterruptedImportSaysWhatItWrote(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	agent := clitest.NewAgent()
-	archive := tarOf(t, numbered("f", 2500))
-	stdin := readerFunc(func(p []byte) (int, error) {
-		if len(agent.Paths()) > 0 {
-			interrupt()
-		}
-		return archive.Read(p[:min(len(p), 4096)])
-	})
+	agent := interrupting{clitest.NewAgent(), interrupt}
 	var stderr strings.Builder
-	code := run(ctx, []string{"--socket", clitest.ServeKV(t, agent), "import", "-", "/app"}, stdin, io.Discard, &stderr)
+	code := run(ctx, []string{"--socket", clitest.ServeKV(t, agent), "import", "-", "/app"}, tarOf(t, numbered("f", 2500)), io.Discard, &stderr)
 	if code != cli.ExitInterrupted || !strings.Contains(stderr.String(), "wrote at least 1000 paths") {
 		t.Errorf("exit code %d: %s", code, stderr.String())
 	}
 }
 
-func TestImportWithDeleteDoesNotKeepAStream(t *testing.T) {
+func TestImportWithDeleteDoesNotKeepAStreamInMemory(t *testing.T) {
 	agent := clitest.NewAgent()
 	agent.Set(&apiv1.Entry{Path: "/app/a", Version: "1"})
 	agent.Set(&apiv1.Entry{Path: "/app/b", Version: "1"})

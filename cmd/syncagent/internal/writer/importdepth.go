@@ -22,11 +22,23 @@ import (
 // refusesShift reports whether an input at the wrong depth is an error. A preview changes nothing, and a rollout can be taken back.
 func (i *Importer) refusesShift() bool { return !i.Yes && !i.DryRun && !i.writer.hold }
 
-// checkDirectory refuses a directory at the wrong depth before anything is written. It reads only names.
-func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
-	if i.stream || !i.refusesShift() || len(i.census.stored) < 2 {
+// checkAhead refuses an invalid stream, or an input at the wrong depth, before anything is written. A pipe for which there is no room
+// is checked while it is imported, but still before anything is deleted.
+func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
+	switch {
+	case i.Delete && i.refusesShift() && len(i.census.stored) > 1:
+		err = i.checkDepth(ctx, in)
+	case i.stream && !i.DryRun:
+		err = in.Check(func(*convert.Value) error { return ctx.Err() })
+	}
+	if errors.Is(err, ErrNoRoom) {
 		return nil
 	}
+	return err
+}
+
+// checkDepth refuses an input at the wrong depth. It reads a stream to its end, and a directory only as far as needed.
+func (i *Importer) checkDepth(ctx context.Context, in Input) error {
 	ahead := &census{prefix: i.prefix, stored: maps.Clone(i.census.stored)}
 	defer ahead.names.Close()
 	var skipped []string
@@ -40,7 +52,7 @@ func (i *Importer) checkDirectory(ctx context.Context, in Input) error {
 		default:
 			ahead.add(path)
 		}
-		if !ahead.mayBeShifted() {
+		if !i.stream && !ahead.mayBeShifted() {
 			return errEnough
 		}
 		return ctx.Err()
@@ -72,7 +84,8 @@ func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 		e := i.shiftError(*s, gone)
 		e.Message += "; nothing was deleted"
 		if i.writer.Written > 0 {
-			e.Hint += "\n" + i.undoHint(ctx, gone)
+			e.Hint += fmt.Sprintf("\nbefore you repeat this command, undo what it wrote: `syncagent restore %s --at %s%s`",
+				shell.Quote(i.prefix), cli.FormatAt(i.started), agentFlags(i.env))
 		}
 		return e
 	case s.isMistake():
@@ -86,37 +99,6 @@ func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 		i.env.Warn("the input has none of the existing paths below %s, so --delete removes %d, first %s", i.prefix, len(gone), gone[0])
 	}
 	return nil
-}
-
-// undoHint says how to undo the writes of a refused stream. They change what the next import finds, so a retry may pass.
-func (i *Importer) undoHint(ctx context.Context, gone []string) string {
-	quotedFlags := "--at " + cli.FormatAt(i.started) + agentFlags(i.env)
-	undo := fmt.Sprintf("`syncagent restore %s %s` undoes what was written", shell.Quote(i.prefix), quotedFlags)
-	s, err := i.shiftOfRepeat(ctx, gone)
-	switch {
-	case err != nil:
-		return "repeating this command may delete the stored paths, even without -y; " + undo
-	case !s.isMistake():
-		return "repeating this command would delete the stored paths, even without -y; " + undo
-	}
-	return undo
-}
-
-// shiftOfRepeat returns what findShift would find if the same input were imported again now.
-func (i *Importer) shiftOfRepeat(ctx context.Context, gone []string) (*shift, error) {
-	again := &census{prefix: i.prefix, stored: map[[16]byte]bool{}}
-	defer again.names.Close()
-	if err := i.below(ctx, nil, func(path string) { again.stored[hashOf(path)] = false }); err != nil {
-		return nil, err
-	}
-	err := i.census.names.Each(func(name string) error {
-		again.add(record.Join(i.prefix, name))
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	return again.findShift(gone)
 }
 
 // shiftError returns the refusal. An input from too low looks the same as the repair of an import from too high, so it gets both readings.

@@ -125,8 +125,8 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, whole, gaps) }
 		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
 	}
-	if err == nil && i.Delete {
-		err = i.checkDirectory(ctx, in)
+	if err == nil {
+		err = i.checkAhead(ctx, in)
 	}
 	if err == nil {
 		err = i.readAll(in.Read, func(v *convert.Value) error { return i.take(ctx, v) })
@@ -300,12 +300,15 @@ func checkWritable(path string) error {
 	return record.CheckPath(path)
 }
 
+// ErrNoRoom means that a pipe is too long to be read twice. Input.Read still has all of it.
+var ErrNoRoom = errors.New("no room to keep the input")
+
 // Input is an open directory or stream.
 type Input struct {
 	Read   func(fn func(*convert.Value) error) error
-	Names  func(fn func(*convert.Value) error) error // Read without contents; only of a directory
+	Names  func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
+	Check  func(fn func(*convert.Value) error) error // Names, unless Read checks all values before the first one; only of a stream
 	Within func(*filter.Filter) Input                // the part that a filter selects; only of a directory
 	Count  func() int                                // of files; nil: it is a stream
-	Keep   func() bool                               // lets a stream be read more than once, unless it is too long
 	Close  func() error
 }

@@ -3,6 +3,7 @@ package writer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -53,11 +54,11 @@ func scopeOf(prefix string, selection *filter.Filter) (s scope) {
 func (i *Importer) checkDelete(ctx context.Context, in Input, gaps *apiv1.Gaps) error {
 	refusal := CannotDelete(i.prefix, gaps)
 	uncounted := gaps.GetDenied() || gaps.GetNotSynced()
-	if refusal == nil || uncounted || i.stream && !in.Keep() {
+	if refusal == nil || uncounted {
 		return refusal
 	}
 	supplied, err := i.gapsIn(ctx, in)
-	if err == nil && supplied != gaps.GetNotReadable()+gaps.GetNotArrived() {
+	if errors.Is(err, ErrNoRoom) || (err == nil && supplied != gaps.GetNotReadable()+gaps.GetNotArrived()) {
 		return refusal
 	}
 	return err
@@ -79,7 +80,11 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 		return err
 	}
 	seen := map[[16]byte]bool{} // a stream may repeat a path
-	err = in.Read(func(v *convert.Value) error {
+	read := in.Read
+	if i.stream {
+		read = in.Names
+	}
+	err = read(func(v *convert.Value) error {
 		name := strings.TrimPrefix(v.Name, "/")
 		path := record.Join(i.prefix, name)
 		leftOut := v.Remark != "" || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil

@@ -1,0 +1,109 @@
+package datacmd
+
+import (
+	"cmp"
+	"io"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/writer"
+)
+
+// stream is an input that is no directory. An import reads it once to check it, and again to write it.
+type stream struct {
+	env     *cli.Env
+	format  string // empty: it is detected
+	shelter string
+
+	file  io.ReadSeeker // nil: the input is a pipe
+	start int64         // of the input in file
+	pipe  *keptPipe     // nil: the input is a file
+
+	needsEnd bool // a format without an end is a mistake
+	preview  bool // that mistake gets only a warning
+}
+
+// openStream opens a file, a pipe or standard input.
+func openStream(env *cli.Env, name string, o *importOptions) (writer.Input, error) {
+	from, err := env.Open("input", name)
+	if err != nil {
+		return writer.Input{}, err
+	}
+	s := &stream{env: env, format: o.format, shelter: o.shelter(name), preview: o.DryRun || o.Diff}
+	in := writer.Input{Read: s.read, Names: s.readAhead, Check: s.check, Close: from.Close}
+	file, seeks := from.(io.ReadSeeker)
+	if seeks {
+		s.file = file
+		s.start, err = file.Seek(0, io.SeekCurrent)
+		return in, err
+	}
+	s.pipe = &keptPipe{from: from}
+	s.needsEnd = o.Delete && !o.trustPipe
+	in.Close = func() error {
+		s.pipe.close()
+		return from.Close()
+	}
+	return in, nil
+}
+
+// open returns the values from their beginning. Without again, this is the last time.
+func (s *stream) open(again bool) (*convert.Stream, error) {
+	var from io.Reader = s.file
+	if s.pipe != nil {
+		from = s.pipe.reader(again)
+	} else if _, err := s.file.Seek(s.start, io.SeekStart); err != nil {
+		return nil, err
+	}
+	values, err := convert.Open(from, s.format)
+	if err != nil || values.HasEnd || !s.needsEnd {
+		return values, err
+	}
+	endless := api.Errorf("held", "the input is a pipe, and its format has no end marker: if it breaks off, --delete removes all other values").
+		WithHint("write it to a file first, or pipe a tar file, as from `syncagent export PREFIX - --format tar`; to take the risk, add --trust-pipe")
+	if !s.preview {
+		return nil, writer.Unchanged(endless)
+	}
+	s.env.Warn("%s", endless.Message)
+	s.env.Hint("%s", endless.Hint)
+	s.needsEnd = false
+	return values, nil
+}
+
+// read implements writer.Input.Read.
+func (s *stream) read(fn func(*convert.Value) error) error {
+	values, err := s.open(false)
+	if err != nil {
+		return err
+	}
+	return values.Read(func(v *convert.Value) error {
+		v.Shelter = cmp.Or(v.Shelter, s.shelter)
+		return fn(v)
+	})
+}
+
+// readAhead implements writer.Input.Names.
+func (s *stream) readAhead(fn func(*convert.Value) error) error {
+	values, err := s.open(true)
+	if err == nil {
+		err = values.Read(fn)
+	}
+	return s.unlessFull(err)
+}
+
+// check implements writer.Input.Check.
+func (s *stream) check(fn func(*convert.Value) error) error {
+	values, err := s.open(true)
+	if err == nil && !values.Whole {
+		err = values.Read(fn)
+	}
+	return s.unlessFull(err)
+}
+
+// unlessFull returns err, unless its cause is that the pipe could not be kept. The readers of formats report that as an invalid input.
+func (s *stream) unlessFull(err error) error {
+	if err != nil && s.pipe != nil && s.pipe.isFull() {
+		return writer.ErrNoRoom
+	}
+	return err
+}
