@@ -93,7 +93,7 @@ run syncagent import tree /app --config web1/syncagent.yaml
 run syncagent put /app/greeting 'hello from web2' --config web2/syncagent.yaml
 await 'the last value is on all hosts' holds web3 /app/greeting 'hello from web2'
 await 'all hosts show the same' equal
-run syncagent count /app --config web3/syncagent.yaml
+run syncagent ls --count /app --config web3/syncagent.yaml
 run syncagent get /app/greeting --config web3/syncagent.yaml
 echo
 
@@ -144,7 +144,7 @@ say 'The files, too, are the same: diff finds nothing.'
 run diff -r -x '.syncagent*' web1/files web2/files
 run diff -r -x '.syncagent*' web1/files web3/files
 for host in web1 web2 web3; do
-	echo "$host shows $(syncagent count --config $host/syncagent.yaml) paths, digest $(digest $host)"
+	echo "$host shows $(syncagent ls --count --config $host/syncagent.yaml) paths, digest $(digest $host)"
 done
 
 say "All three are equal. The demo took $(($(date +%s) - started)) s."

@@ -37,7 +37,7 @@ func TestHelpScreens(t *testing.T) {
 		if at := slices.Index(lines, "Usage:"); at < 2 || at >= usageBy || !strings.HasPrefix(lines[at+1], "  "+name+" ") {
 			t.Errorf("%s: the usage is not within the first %d lines:\n%s", name, usageBy, help)
 		}
-		if !slices.Contains(lines, "Examples:") && !strings.HasPrefix(cmd.Short, "Old name") {
+		if !slices.Contains(lines, "Examples:") {
 			t.Errorf("%s has no example", name)
 		}
 		for line := range strings.SplitSeq(cmd.Long, "\n") {

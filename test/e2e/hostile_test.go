@@ -261,7 +261,7 @@ func TestG6_HostileMember(t *testing.T) {
 		for _, h := range f.Hosts {
 			process.Eventually(t, func() error { return h.Shows("/public/last"+round, "allowed") })
 			sameValues(t, h, h.MustList("/"), want)
-			if n := strings.TrimSpace(h.Must("count", "/")); n != fmt.Sprint(len(want)) {
+			if n := strings.TrimSpace(h.Must("ls", "--count", "/")); n != fmt.Sprint(len(want)) {
 				t.Errorf("%s counts %s paths, want %d", h.Name, n, len(want))
 			}
 			if got := h.Must("get", "/secure/key"); got != "good" {

@@ -8,8 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syncagent/test/process"
 	"testing"
+
+	"syncagent/test/process"
 )
 
 var previous = flag.String("previous", "", "the program of an earlier version, for the tests of upgrades")
@@ -189,7 +190,7 @@ func questionsEnd(t *testing.T, f *process.Fleet, round int, all bool) {
 		peer := f.Hosts[(i+1)%len(f.Hosts)].Name
 		for _, args := range [][]string{
 			{"put", "/files/wait", fmt.Sprint(h.Name, round), "--wait", "all", "--timeout", timeout},
-			{"diff", peer, "--timeout", timeout},
+			{"doctor", peer, "--timeout", timeout},
 		} {
 			out, errs, code := h.Run(args...)
 			switch {
@@ -245,8 +246,8 @@ func newCommandsAskOlderAgents(t *testing.T, f *process.Fleet, round int) {
 		newer.Program = process.Program
 		path := fmt.Sprintf("/round%d/%s", round, h.Name)
 		for _, args := range [][]string{
-			{"ls", "/", "-o", "json"}, {"count", "/"}, {"get", path}, {"history", path}, {"status"}, {"peers"}, {"acl", "show"},
-			{"rollout", path}, {"export", "/", "-"}, {"mirror", "/files", filepath.Join(h.Dir, "once"), "--once"}, {"put", path, "by the newer command"},
+			{"ls", "/", "-o", "json"}, {"ls", "--count", "/"}, {"get", path}, {"history", path}, {"status"}, {"peers"}, {"acl", "show"},
+			{"hosts", path}, {"export", "/", "-"}, {"mirror", "/files", filepath.Join(h.Dir, "once"), "--once"}, {"put", path, "by the newer command"},
 		} {
 			newer.Must(args...)
 		}

@@ -12,34 +12,26 @@ import (
 	"syncagent/cmd/syncagent/internal/hostcmd"
 )
 
-type checkOptions struct {
-	onlyTests bool // print that alone, and look for no likely mistakes
-}
-
 // Check returns the command `syncagent acl check`.
 func Check(env *cli.Env) *cobra.Command {
-	var o checkOptions
 	return &cobra.Command{
-		Use:   "check [FILE]",
-		Short: "Check a policy for errors and likely mistakes, and run its tests",
+		Use:        "check [FILE]",
+		SuggestFor: []string{"test"},
+		Short:      "Check a policy for errors and likely mistakes, and run its tests",
 		Long: `Check a policy file, signed or not: list all errors with line and column, run its test lines, and
 warn of likely mistakes. Without FILE, check the policy in force.`,
 		Example:     `  syncagent acl check policy.txt`,
 		Annotations: cli.Manual("policy.md#change-the-policy"),
-		RunE:        cli.RunWith(env, runCheck, &o),
+		RunE:        cli.Run(env, runCheck),
 	}
 }
 
-func runCheck(ctx context.Context, env *cli.Env, args []string, o checkOptions) error {
+func runCheck(ctx context.Context, env *cli.Env, args []string) error {
 	name, file, err := checkedPolicy(ctx, env, args)
 	if err != nil {
 		return err
 	}
 	tests := len(file.Tests)
-	if o.onlyTests {
-		env.Show(map[string]any{"ok": true, "tests": tests}, func() { env.Passed("%s: %d tests hold", name, tests) })
-		return nil
-	}
 	warnings := acl.Lint(file)
 	for _, w := range warnings {
 		env.Warn("%s: %s", name, w)
@@ -96,9 +88,4 @@ func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*ac
 	}
 	env.Note("%s is tested without invited hosts: %s", name, why)
 	return hostcmd.CheckPolicy(name, text)
-}
-
-// Test returns the command `syncagent acl test`, the old name of `syncagent acl check`.
-func Test(env *cli.Env) *cobra.Command {
-	return cli.OldName("test [FILE]", "acl check", cli.RunWith(env, runCheck, &checkOptions{onlyTests: true}))
 }

@@ -11,7 +11,7 @@ import (
 var errEnough = errors.New("the gaps come first")
 
 // Awaited returns which values at or below a prefix have not arrived. With paths, only these count. It returns nil if the agent cannot
-// tell: it is of an earlier release, or the command's own calls will fail, too.
+// tell: then the command's own calls will fail, too.
 func (env *Env) Awaited(ctx context.Context, prefix string, paths ...string) *apiv1.Gaps {
 	return env.Gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Paths: paths, Check: apiv1.Check_CHECK_ARRIVED})
 }

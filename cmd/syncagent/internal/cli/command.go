@@ -28,11 +28,6 @@ func RunWith[O any](env *Env, run func(context.Context, *Env, []string, O) error
 	return func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), env, args, *options) }
 }
 
-// OldName returns a command that has been renamed. Scripts use the old name, so it stays and keeps its output.
-func OldName(use, newName string, run RunFunc) *cobra.Command {
-	return &cobra.Command{Use: use, Short: "Old name of `syncagent " + newName + "`", Annotations: Manual("reference.md#commands"), RunE: run}
-}
-
 // deriveArguments derives from the usage line of each command how many arguments it takes and how they are completed.
 func (env *Env) deriveArguments(root *cobra.Command) {
 	for _, cmd := range AllCommands(root) {
@@ -73,6 +68,9 @@ func unknownCommand(cmd *cobra.Command, words []string) (f *api.Error, like bool
 	}
 	if hint := habitHint(cmd, word); hint != "" && !cmd.HasParent() {
 		return f.WithHint("%s", hint), true
+	}
+	if cmd.Name() == "rollout" && strings.HasPrefix(word, "/") {
+		return f.WithHint("`syncagent hosts PATH` shows which hosts have a path, and `syncagent rollout --help` lists the commands"), false
 	}
 	var names []string
 	near, below := "", "" // below: a command of a command

@@ -65,16 +65,6 @@ func (env *Env) completeArgument(cmd *cobra.Command, given []string, typed strin
 	return nil, cobra.ShellCompDirectiveDefault // names of files
 }
 
-// CompleteArgumentOrPeer is the completion of a command whose first argument may also name a host.
-func (env *Env) CompleteArgumentOrPeer(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
-	words, how := env.completeArgument(cmd, given, typed)
-	if strings.Contains(typed, "/") {
-		return words, how
-	}
-	hosts, _ := env.Completer(env.MemberNames)(cmd, given, typed)
-	return append(words, hosts...), how
-}
-
 // completePath completes a path from the agent, one segment at a time.
 func (env *Env) completePath(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
 	more := false

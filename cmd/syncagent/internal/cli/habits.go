@@ -28,6 +28,7 @@ var Habits = []Habit{
 	{"syncagent", "compaction", "`syncagent compact` discards the outdated writes of this host"},
 	{"syncagent", "make-mirror", "to copy values to another network, pipe `syncagent export PREFIX -` into `syncagent import - PREFIX`"},
 	{"syncagent", "keys range", "`syncagent ls PREFIX` lists the paths below a prefix"},
+	{"syncagent", "count", "`syncagent ls --count PREFIX` counts the values below a prefix"},
 	{"syncagent", "mkdir", "a prefix needs no creating: `syncagent put PATH VALUE` takes any path"},
 
 	{"get", "-prefix -recurse -recursive -r -from-key -limit", "`syncagent ls PREFIX --values` prints the values below a prefix, `syncagent export PREFIX DIR` copies them"},

@@ -62,7 +62,7 @@ func (env *Env) AgentProgress(ctx context.Context, doing, peerID string) (end fu
 }
 
 // follow shows what poll returns until ctx ends, and then ends p. Each step gets a progress of its own, for its rate. Without an answer
-// the line stays as it is: an older agent does not count, and the request itself reports other errors.
+// the line stays as it is: the request itself reports errors.
 func (p *Progress) follow(ctx context.Context, poll func() (*apiv1.ProgressResponse, error)) {
 	for pause.For(ctx, progressEvery/2) {
 		r, err := poll()

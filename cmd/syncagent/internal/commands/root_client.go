@@ -33,7 +33,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.Edit(env),
 		valuecmd.Cp(env),
 		valuecmd.Mv(env),
-		valuecmd.Diff(env, needsLinux("diff PEER")),
+		valuecmd.Diff(env),
 		valuecmd.Watch(env),
 		valuecmd.History(env),
 		valuecmd.Restore(env),
@@ -50,7 +50,6 @@ func Add(env *cli.Env, root *cobra.Command) {
 	)
 	section(root, cli.RareSection, "Less often:",
 		valuecmd.Batch(env),
-		valuecmd.Count(env),
 		hostcmd.Token(env),
 		completionCommand(env),
 		manpageCommand(env),

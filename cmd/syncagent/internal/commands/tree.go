@@ -31,7 +31,6 @@ func aclCommand(env *cli.Env) *cobra.Command {
 	)
 	section(acl, cli.RareSection, "Less often:",
 		aclcmd.ImportReplds(env),
-		aclcmd.Test(env),
 	)
 	return acl
 }

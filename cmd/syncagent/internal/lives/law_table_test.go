@@ -111,7 +111,7 @@ var table = []row{
 	{of: "import", line: "import $D/in $P --diff --reveal", promise: "it compares with the newest values, and writes nothing", before: writes("in/sec/b", "changed"),
 		effect: unchanged, atOnce: gives(secondRound["sec/b"])},
 	{of: "ls", line: "ls $P --values", promise: "it lists all that the host may read", atOnce: shows("")},
-	{of: "count", line: "count $P", promise: "it counts all that the host may read", atOnce: counts},
+	{of: "ls", line: "ls --count $P", promise: "it counts all that the host may read", atOnce: counts},
 	{of: "history", line: "history $P/sec/b -o json", promise: "it lists the newest version", atOnce: prints("$NEW")},
 	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: watches},
 	{of: "export", line: "export $P $D/out.jsonl", promise: "the file has all that the host may read", before: writes("out.jsonl", "earlier"), atOnce: inFiles("out.jsonl", copies)},
@@ -135,7 +135,6 @@ var table = []row{
 		promise: "the new store has all values of the file", before: newDisk, atOnce: restoresAll},
 
 	// Changes in steps.
-	{of: "rollout", line: "rollout $P/sec/b --timeout 1s -o json", promise: "all readers have the newest version", remote: true, atOnce: allHaveNewest},
 	{of: "rollout start", line: "rollout start $P/pub --from $D/in --delete --hold 1s --steps all", promise: "the prefix has the files and nothing else", remote: true,
 		before: inTurn(writes("in/a", "changed"), mirrorsOn("web", "$P/pub")), effect: values{"pub/a": "changed", "pub/new": ""}},
 	{of: "rollout start", line: "rollout start $P/sec --from $D/in --delete --hold 1s --steps all", promise: "the prefix has the files and nothing else", remote: true,
@@ -158,7 +157,6 @@ var table = []row{
 	{of: "acl can", line: "acl can web read $P/pub/a", promise: "that host may read the path", atOnce: exits("web", "get $P/pub/a", cli.ExitOK)},
 	{of: "acl can", line: "acl can web read $P/sec/b", promise: "that host may read the path", refused: true},
 	{of: "acl check", line: "acl check $D/policy", promise: "the tests in the file hold", before: editsPolicy("depot peer", "depot peer\ntest allow web read /t"), refused: true},
-	{of: "acl test", line: "acl test $D/policy", promise: "the tests in the file hold", before: editsPolicy("depot peer", "depot peer\ntest allow web read /t"), refused: true},
 	{of: "acl import-replds", line: "acl import-replds $D/list", promise: "it prints a policy", before: writes("list", "web1 /certs r\n"), atOnce: prints("syncagent-policy", "web1 /certs r")},
 	{of: "acl pending", line: "acl pending -o json", promise: "it lists only hosts that wait", atOnce: lacks("name")},
 	{of: "acl diff", line: "acl diff $D/policy", promise: "it tells that a value would be lost", client: true, before: dropsClient, atOnce: tellsOfLoss},
@@ -186,7 +184,6 @@ var table = []row{
 	{of: "hosts", line: "hosts $P/sec/b --timeout 1s -o json", promise: "all readers have the newest version", remote: true, atOnce: allHaveNewest},
 	{of: "peers", line: "peers -o json", promise: "it lists the other hosts", atOnce: prints("$DEPOT")},
 	{of: "doctor", line: "doctor depot --timeout 2s", promise: "both hosts show the same", remote: true, atOnce: sameAsDepot},
-	{of: "diff", line: "diff depot --timeout 2s", promise: "both hosts show the same", remote: true, atOnce: sameAsDepot},
 	{of: "id", line: "id", promise: "it prints the identity that the policy has", atOnce: prints("$SUBJECT")},
 
 	// Setting up.

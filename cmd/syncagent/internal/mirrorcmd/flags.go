@@ -100,11 +100,14 @@ func checkSettings[T config.MirrorConfig | config.TemplateConfig](env *cli.Env, 
 	return nil
 }
 
-// checkRestartLock refuses a lock for a command that could not keep it. Lasts says that the command runs until it is stopped, installs
-// a service that does, or changes nothing.
-func checkRestartLock(env *cli.Env, lock string, lasts bool) error {
+// checkOwnAgent refuses waves and a lock for a command that could not keep to them: both need the agent of this host. Lasts says that
+// the command runs until it is stopped, installs a service that does, or changes nothing.
+func checkOwnAgent(env *cli.Env, settings *config.ChangeConfig, lasts bool) error {
 	switch {
-	case lock == "":
+	case len(settings.Waves) > 0 && env.Server.Address != "":
+		return cli.Usagef("--waves and --server exclude each other: the agent of this host asks the others about waves").
+			WithHint("run an agent on this host, or leave out --waves to take every change at once")
+	case settings.RestartLock == "":
 	case env.Server.Address != "":
 		return cli.Usagef("--restart-lock and --server exclude each other: the agent of this host takes the lock")
 	case !lasts:

@@ -99,7 +99,7 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if err := checkSettings(env, &given); err != nil {
 		return err
 	}
-	if err := checkRestartLock(env, given.RestartLock, !f.once); err != nil {
+	if err := checkOwnAgent(env, &given.ChangeConfig, !f.once); err != nil {
 		return err
 	}
 	if f.follows() {
@@ -149,7 +149,6 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if err := f.onThisHost(newHostName(ctx, client, &f.fileFlags), &prefix, &dir); err != nil {
 		return err
 	}
-	warnOfServerWaves(env, f.settings.Waves)
 	selects := len(f.settings.Include)+len(f.settings.Exclude) > 0
 	m, faults, err := openMirror(ctx, env, client, prefix, dir, &f)
 	if err != nil {

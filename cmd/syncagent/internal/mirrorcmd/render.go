@@ -108,7 +108,7 @@ func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.T
 	if err := checkSettings(env, t); err != nil {
 		return nil, store, err
 	}
-	if err := checkRestartLock(env, t.RestartLock, f.follow || f.service != "" || f.dryRun); err != nil {
+	if err := checkOwnAgent(env, &t.ChangeConfig, f.follow || f.service != "" || f.dryRun); err != nil {
 		return nil, store, err
 	}
 	if t.FromStore {
@@ -256,7 +256,6 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		hidden := private.Is(fs.FileMode(mode)) || (chosen != 0 && private.Is(chosen))
 		return previewRendering(env, file, text, hidden, f.preview.Reveal)
 	}
-	warnOfServerWaves(env, t.Waves)
 	err = m.Once(ctx)
 	if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
 		return api.Errorf("partly", "%s: %s", problems[0].Path, strings.TrimSuffix(problems[0].Reason+": "+m.Status().LastOutput, ": "))

@@ -72,7 +72,7 @@ func askName(ctx context.Context, c *client.Client) (string, error) {
 		return "", api.Errorf(e.Code, "%w: %s", errNoName, e.Message).WithHint("%s", e.Hint)
 	}
 	if !selfpath.IsName(id.GetSelf()) {
-		return "", api.Errorf(api.CodeNoPolicy, "%w: the policy does not name this host yet, or the agent is of an earlier release", errNoName).
+		return "", api.Errorf(api.CodeNoPolicy, "%w: the policy does not name this host yet", errNoName).
 			WithHint("`syncagent status` shows whether this host has joined")
 	}
 	return id.GetSelf(), nil

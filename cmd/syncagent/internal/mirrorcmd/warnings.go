@@ -60,13 +60,6 @@ func wavesWarner(env *cli.Env, target string) func(string) {
 	return func(warning string) { env.Warn("%s: %s", target, warning) }
 }
 
-// warnOfServerWaves tells a single run that its waves have no effect. A mirror that keeps running logs that.
-func warnOfServerWaves(env *cli.Env, waves []string) {
-	if len(waves) > 0 && env.Server.Address != "" {
-		env.Warn("--waves needs the agent of this host, and --server names another, so the command takes the newest values")
-	}
-}
-
 // warnOfWaves says so if the waves of a service or a running command have no effect at its prefix.
 func warnOfWaves(env *cli.Env, prefix, stateDir string, settings *config.ChangeConfig) {
 	if len(settings.Waves) > 0 && stateDir != "" {

@@ -15,27 +15,20 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/statuscmd"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/shell"
 	"syncagent/sync/trigger"
 )
 
 // Rollout returns the command `syncagent rollout`.
-func Rollout(env *cli.Env) *cobra.Command {
+func Rollout() *cobra.Command {
 	return &cobra.Command{
-		Use:         "rollout PATH|PREFIX",
+		Use:         "rollout",
 		Short:       "Change files on a few hosts first, then on all",
-		Long:        `Change files on a few hosts first, then on all. "syncagent rollout PATH" is "syncagent hosts PATH".`,
+		Long:        `Change files on a few hosts first, then on all. "syncagent hosts PATH" shows which hosts have a file.`,
 		Example:     `  syncagent rollout start /conf/nginx --from ./nginx`,
 		Annotations: cli.Manual("rollouts.md#drive-one-change-with-a-rollout"),
-		RunE:        cli.Run(env, runRollout),
 	}
-}
-
-func runRollout(ctx context.Context, env *cli.Env, args []string) error {
-	env.Stdout.ForPeople()
-	return statuscmd.ShowHostsWith(ctx, env, args[0])
 }
 
 // openRollout returns a rollout that has not ended.

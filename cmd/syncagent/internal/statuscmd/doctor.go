@@ -202,6 +202,3 @@ func writeBundle(ctx context.Context, env *cli.Env, name string, cfg config.Conf
 	env.Note("wrote %s; review it before you send it, it names hosts, paths and settings. Send the agent's log too (journalctl -u syncagent)", name)
 	return nil
 }
-
-// ComparePeer runs `syncagent diff PEER`, the old name of `syncagent doctor PEER`.
-func ComparePeer(env *cli.Env) cli.RunFunc { return cli.RunWith(env, runDoctor, &doctorOptions{}) }

@@ -117,7 +117,7 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 		add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
 	}
 	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
-	if s.GetDiskUsed() > 0 { // an earlier agent does not say it
+	if s.GetDiskUsed() > 0 {
 		add("data", "data_dir takes %s", api.ByteCount(s.GetDiskUsed()))
 	}
 	if internals {

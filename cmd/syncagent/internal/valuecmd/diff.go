@@ -15,8 +15,8 @@ import (
 	"syncagent/internal/shell"
 )
 
-// Diff returns the command `syncagent diff`. An argument that is no path names a host, and goes to comparePeer.
-func Diff(env *cli.Env, comparePeer cli.RunFunc) *cobra.Command {
+// Diff returns the command `syncagent diff`.
+func Diff(env *cli.Env) *cobra.Command {
 	var o valuediff.Options
 	cmd := &cobra.Command{
 		Use:   "diff PATH [VERSION]",
@@ -25,20 +25,17 @@ func Diff(env *cli.Env, comparePeer cli.RunFunc) *cobra.Command {
 that "syncagent history" lists; the default is the previous one.`,
 		Example: `  # What did the last write change?
   syncagent diff /conf/app.ini`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && !strings.Contains(args[0], "/") {
-				return comparePeer(cmd, args)
-			}
-			return runDiff(cmd.Context(), env, args, o)
-		},
+		RunE: cli.RunWith(env, runDiff, &o),
 	}
-	cmd.ValidArgsFunction = env.CompleteArgumentOrPeer
 	o.AddRevealFlag(cmd)
 	return cmd
 }
 
 func runDiff(ctx context.Context, env *cli.Env, args []string, o valuediff.Options) error {
 	path := args[0]
+	if !strings.Contains(path, "/") {
+		return cli.Usagef("diff compares two versions of a path, which begins with /").WithHint("`syncagent doctor PEER` compares this host with another one")
+	}
 	if err := record.CheckPath(path); err != nil {
 		return err
 	}

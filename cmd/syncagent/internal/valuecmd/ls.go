@@ -207,8 +207,3 @@ func countPaths(ctx context.Context, env *cli.Env, words []string) error {
 	}
 	return nil
 }
-
-// Count returns the command `syncagent count`, the old name of `syncagent ls --count`.
-func Count(env *cli.Env) *cobra.Command {
-	return cli.OldName("count [PREFIX]", "ls --count", cli.Run(env, countPaths))
-}
