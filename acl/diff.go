@@ -21,13 +21,8 @@ type RightChange struct {
 
 // Diff returns the rights that come and go between two policies, by subject and prefix, without those that follow from a
 // prefix above. Either may be nil.
-func Diff(before, after *Policy) []RightChange {
-	changes, _ := DiffContext(context.Background(), before, after) // only its context can make it fail
-	return changes
-}
-
-// DiffContext is Diff, but ends with ctx. Beyond one pass over the policies, its cost grows with the rules that have changed for each subject.
-func DiffContext(ctx context.Context, before, after *Policy) ([]RightChange, error) {
+// It ends with ctx. Beyond one pass over the policies, its cost grows with the rules that have changed for each subject.
+func Diff(ctx context.Context, before, after *Policy) ([]RightChange, error) {
 	rules := compareRules(before, after)
 	var changes []RightChange
 	for _, who := range subjects(before, after) {
@@ -129,13 +124,8 @@ type ReadLoss struct {
 // ReadLosses returns the rights to read that a change of the policy takes away, those to the most paths first. A right to read
 // where nothing exists is no loss. Live has each path that exists once, at a prefix below which neither policy has a rule for it:
 // the longer ClosestRule of the two, or a longer prefix.
-func ReadLosses(before, after *Policy, live map[string]Live) []ReadLoss {
-	losses, _ := ReadLossesContext(context.Background(), before, after, live) // only its context can make it fail
-	return losses
-}
-
-// ReadLossesContext is ReadLosses, but ends with ctx. The cost grows with the prefixes that each reader loses.
-func ReadLossesContext(ctx context.Context, before, after *Policy, live map[string]Live) ([]ReadLoss, error) {
+// It ends with ctx. The cost grows with the prefixes that each reader loses.
+func ReadLosses(ctx context.Context, before, after *Policy, live map[string]Live) ([]ReadLoss, error) {
 	var each []*ReadLoss
 	rules, paths := compareRules(before, after), slices.Sorted(maps.Keys(live))
 	selfRules := slices.DeleteFunc(slices.Clone(before.orNone().file.Rules), func(r Rule) bool { return !hasSelf(r.Path) })

@@ -82,11 +82,11 @@ func TestDiffOfChangedRulesEqualsThatOfAll(t *testing.T) {
 		}
 		for _, pair := range [][2]*Policy{{p, q}, {q, p}, {nil, p}, {p, nil}} {
 			before, after := pair[0], pair[1]
-			if got, want := Diff(before, after), diffOfAll(before, after); !slices.Equal(got, want) {
+			if got, want := diffOf(before, after), diffOfAll(before, after); !slices.Equal(got, want) {
 				t.Fatalf("got  %v\nwant %v\n%q\n%q", got, want, first, second)
 			}
 			live := liveAt(before, after, paths)
-			if got, want := ReadLosses(before, after, live), readLossesOfAll(before, after, live); !reflect.DeepEqual(got, want) {
+			if got, want := readLossesOf(before, after, live), readLossesOfAll(before, after, live); !reflect.DeepEqual(got, want) {
 				t.Fatalf("got  %v\nwant %v\n%q\n%q", got, want, first, second)
 			}
 		}
@@ -113,10 +113,20 @@ func TestDiffEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	p := compileLines(t, []string{header(1), "cn:x /a read"})
-	if _, err := DiffContext(ctx, p, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("DiffContext: %v", err)
+	if _, err := Diff(ctx, p, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("Diff: %v", err)
 	}
-	if _, err := ReadLossesContext(ctx, p, nil, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("ReadLossesContext: %v", err)
+	if _, err := ReadLosses(ctx, p, nil, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("ReadLosses: %v", err)
 	}
+}
+
+func diffOf(before, after *Policy) []RightChange {
+	changes, _ := Diff(context.Background(), before, after) // only its context can make it fail
+	return changes
+}
+
+func readLossesOf(before, after *Policy, live map[string]Live) []ReadLoss {
+	losses, _ := ReadLosses(context.Background(), before, after, live)
+	return losses
 }

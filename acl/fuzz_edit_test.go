@@ -33,7 +33,7 @@ func FuzzRevoke(f *testing.F) {
 		if !q.Revoked(who) || q.Member(who) || q.MayReadPath(who, "/") {
 			t.Errorf("the key has rights in %q", out)
 		}
-		for _, change := range Diff(p, q) {
+		for _, change := range diffOf(p, q) {
 			if change.Gained != 0 || change.Subject != before.AliasOf(who) && change.Subject != who.String() {
 				t.Errorf("%+v: from %q to %q", change, text, out)
 			}

@@ -224,7 +224,7 @@ func TestDiff(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
-			for _, d := range Diff(policy(t, names+c.before), policy(t, names+c.after)) {
+			for _, d := range diffOf(policy(t, names+c.before), policy(t, names+c.after)) {
 				s := d.Subject + " " + d.Path
 				if d.Path == "" {
 					s += "peer"

@@ -49,7 +49,7 @@ func TestReadLosses(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before, after := policy(t, names+c.before), policy(t, names+c.after)
-			if got := lossLines(ReadLosses(before, after, liveAt(before, after, paths))); got != c.want {
+			if got := lossLines(readLossesOf(before, after, liveAt(before, after, paths))); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
@@ -57,17 +57,17 @@ func TestReadLosses(t *testing.T) {
 	t.Run("no member any more", func(t *testing.T) {
 		before := policy(t, names+"* /top read")
 		after := policy(t, strings.Replace(names, "@hosts peer", "web1 peer\nretired $web3 2026-01-01T00:00:00Z", 1)+"* /top read")
-		got := lossLines(ReadLosses(before, after, liveAt(before, after, paths)))
+		got := lossLines(readLossesOf(before, after, liveAt(before, after, paths)))
 		if want := "web3: 1 of /top; web2: 0 of "; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
 	t.Run("no policy", func(t *testing.T) {
 		p := policy(t, names+"* /top read")
-		if got := ReadLosses(nil, p, liveAt(nil, p, paths)); len(got) > 0 {
+		if got := readLossesOf(nil, p, liveAt(nil, p, paths)); len(got) > 0 {
 			t.Errorf("the first policy takes %v", got)
 		}
-		if got := lossLines(ReadLosses(p, nil, liveAt(p, nil, paths))); got != "web1 web2 web3: 1 of /top" {
+		if got := lossLines(readLossesOf(p, nil, liveAt(p, nil, paths))); got != "web1 web2 web3: 1 of /top" {
 			t.Errorf("without any: %s", got)
 		}
 	})
@@ -104,7 +104,7 @@ func TestReadLossesEqualTheModel(t *testing.T) {
 			}
 		}
 		got := 0
-		losses := ReadLosses(before, after, liveAt(before, after, paths))
+		losses := readLossesOf(before, after, liveAt(before, after, paths))
 		for _, l := range losses {
 			if hasSelf(l.Prefix) {
 				got += l.Paths
@@ -139,7 +139,7 @@ func TestAdmitTakesNothing(t *testing.T) {
 		for range 20 {
 			paths = append(paths, w.path())
 		}
-		if losses := ReadLosses(before, after, liveAt(before, after, paths)); len(losses) > 0 {
+		if losses := readLossesOf(before, after, liveAt(before, after, paths)); len(losses) > 0 {
 			t.Fatalf("%s\n%s", lossLines(losses), text)
 		}
 	}

@@ -28,9 +28,6 @@ import (
 // addresses whether an agent with its identity runs there. Once it has found one, it connects to nobody until an operator
 // resumes it: the original may be off for only a moment, and the copy may have taken writes meanwhile.
 
-// AlarmCopied says that the host from which this one was copied has been seen running.
-const AlarmCopied = "copied"
-
 const (
 	silenceAlarm  = 8 * time.Second // at a former address that takes connections; after that, an alarm says why this host still waits
 	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one

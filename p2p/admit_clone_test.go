@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p/internal/addrbook"
 )
 
@@ -39,7 +40,7 @@ func TestCopiedHostStaysAlone(t *testing.T) {
 	}
 	var alarm atomic.Value
 	o.Alarm = func(code, message string) {
-		if code == AlarmCopied {
+		if code == alarmcode.Copied {
 			alarm.Store(message)
 		}
 	}

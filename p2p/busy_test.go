@@ -11,6 +11,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p/internal/addrbook"
 )
 
@@ -84,7 +85,7 @@ func TestCopyFindsABusyOriginal(t *testing.T) {
 			t.Fatal(err)
 		}
 		var copied atomic.Bool
-		alarm := func(code, message string) { copied.Store(copied.Load() || code == AlarmCopied && message != "") }
+		alarm := func(code, message string) { copied.Store(copied.Load() || code == alarmcode.Copied && message != "") }
 		start(t, "copy", newFake(key, &fakePolicy{Number: 1}), Options{PeersFile: file, Alarm: alarm})
 		eventuallyIn(t, time.Minute, copied.Load, "the copy says so")
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -33,7 +34,7 @@ func (l *alarmList) set(code, message string) {
 func (l *alarmList) raised() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now[AlarmDiverged] != ""
+	return l.now[alarmcode.Diverged] != ""
 }
 
 // TestDivergenceIsReported: both sides raise the alarm if blocks or values differ and nothing explains it. It ends when they are

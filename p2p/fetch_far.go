@@ -34,7 +34,7 @@ const (
 	vainAtOnce  = 256                    // holders that are asked in vain
 	vainEvery   = 250 * time.Millisecond // after that
 	restFailed  = 5 * time.Second        // before a holder is asked again whose answer did not come; others get their turn meanwhile
-	restRefused = time.Minute            // the same for an earlier release, which sends no values through relays
+	restRefused = time.Minute            // the same for one that has refused the question
 )
 
 // seeker gets either entries or chunks from members that are not connected, one member at a time. The goroutine of run owns it.

@@ -94,13 +94,6 @@ type Options struct {
 
 func (o *Options) tcp() nethost.TCP { return nethost.TCP{Dial: o.DialTCP, Listen: o.ListenTCP} }
 
-// The codes that go to Options.Alarm.
-const (
-	AlarmDiverged = "diverged"     // two replicas differ and neither lacks a block
-	AlarmInvalid  = "invalid-data" // a member sent a block that breaks the block rule
-	AlarmClosed   = "part-closed"  // an address of Listen is not on this host
-)
-
 // alarmFunc is Options.Alarm.
 type alarmFunc func(code, message string)
 

@@ -169,7 +169,7 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 	if err != nil {
 		return c, err
 	}
-	c = Comparison{SameBlocks: n.sameBlocks(s, ours.Note.Blocks, theirs.Note.Blocks), SamePolicy: ours.Note.Policy == theirs.Note.Policy,
+	c = Comparison{SameBlocks: ours.Note.Blocks == theirs.Note.Blocks, SamePolicy: ours.Note.Policy == theirs.Note.Policy,
 		Settled: ours.Note.Settled && theirs.Note.Settled, Withheld: withheld}
 	choice := make([]byte, codec.Buckets/8)
 	listed := 0

@@ -18,7 +18,7 @@ const (
 var errBehind = errors.New("it has blocks that have not arrived here")
 
 // CatchUpWith returns nil as soon as this agent has all blocks that a member had at the call. Unlike Hear it needs no connection: it asks
-// for the member's heads, and waits up to five seconds until others have brought them. It fails for a member of an earlier release.
+// for the member's heads, and waits up to five seconds until others have brought them.
 func (n *Node) CatchUpWith(ctx context.Context, member record.PublicKey) error {
 	s, err := n.querier.reach(ctx, member)
 	if err != nil {

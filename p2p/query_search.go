@@ -244,7 +244,7 @@ func (sr *search) endRound() (next []*session) {
 	return next
 }
 
-// askNear returns those of the members that another one is connected to. An older agent knows nobody.
+// askNear returns those of the members that another one is connected to.
 func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) (near []record.PublicKey, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -31,8 +31,7 @@ var uses = []byte{
 // it has no use for the connection either, and has a standing one to one of the same members: the *witness*. So
 //
 //   - neither side takes the end for a departure, or dials again,
-//   - the only connection between two sites stays, because it has no witness,
-//   - connections with earlier releases stay, because these skip the offer.
+//   - the only connection between two sites stays, because it has no witness.
 //
 // Node.tickLoop calls look, and the answers run on the goroutines of their streams. Its state is in the sessions.
 type spares struct {

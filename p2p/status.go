@@ -124,17 +124,6 @@ func (n *Node) ConnectedPeers() []PeerStatus {
 	return out
 }
 
-// sameBlocks reports whether two block digests say that a peer has the blocks that we have. The digest of a peer that knows format
-// 1 only is of other heads: then it is enough that we lack none of its blocks.
-func (n *Node) sameBlocks(s *session, ours, theirs [32]byte) bool {
-	if ours == theirs || !s.knowsFormat1Only() {
-		return ours == theirs
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return lag(n.replica.Vector(n.me.public), s.vector) == 0
-}
-
 // lag returns the number of blocks that theirs covers and ours does not.
 func lag(ours, theirs []record.Position) int { return endsOf(ours).lag(theirs) }
 

@@ -56,8 +56,8 @@ func (sy *syncer) serveHeads(s *session, f *codec.Conn, payload []byte) error {
 	}
 	before, heads, after := sy.digestNote(false), sy.replica.Heads(), sy.digestNote(false)
 	count := uint32(len(unknown))
-	if before != after || s.knowsFormat1Only() {
-		count = ^uint32(0) // blocks came meanwhile, or the peer has other heads of the same blocks: the answer proves nothing
+	if before != after {
+		count = ^uint32(0) // blocks came meanwhile: the answer proves nothing
 	}
 	if err := f.Write(codec.FrameHeads, codec.EncodeHeads(heads, theirs)); err != nil {
 		return err

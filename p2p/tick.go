@@ -22,6 +22,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 	nextRuns := time.Now().Add(jittered(runsAskEvery))
 	reportDoubles := n.alarm.onChange(alarmcode.IdentityReused)
 	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
+	reportTooOld := n.alarm.onChange(alarmcode.PeerTooOld)
 	for pause.ForBeat(ctx, hintEvery) {
 		now := time.Now()
 		n.sampleLines()
@@ -31,6 +32,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		n.events.Flush()
 		n.addrs.look(now)
 		reportDiverged(n.divergence())
+		reportTooOld(n.tooOld())
 		if d := n.replica.BlockDigest(); d != sent && !n.rush.lasts() {
 			sent = d
 			n.syncer.hintSome()

@@ -9,7 +9,6 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/p2p"
 )
 
 // TestClockOff holds when an agent distrusts its own clock, and when it trusts it again.
@@ -148,7 +147,7 @@ func TestClockOfARefusedHost(t *testing.T) {
 		want    string
 	}{{"no", -2 * time.Hour, "2h0m0s ahead of"}, {"no", time.Minute, ""}, {"no", time.Hour, "1h0m0s behind"}, {"", time.Hour, ""}} {
 		skew = step.skew
-		g.Alarms.Set(p2p.AlarmInvitation, step.refusal)
+		g.Alarms.Set(alarmcode.Invitation, step.refusal)
 		g.Look(time.Time{})
 		list := slices.DeleteFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code != alarmcode.ClockOff })
 		if (len(list) == 1) != (step.want != "") || len(list) == 1 && !strings.Contains(list[0].Message, step.want) {

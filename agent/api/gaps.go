@@ -13,7 +13,7 @@ func IncompleteError(prefix string, gaps *apiv1.Gaps) error {
 	return cmp.Or(HiddenError(prefix, gaps), AwaitedError(prefix, gaps, true))
 }
 
-// HiddenError returns an error if the policy may hide paths from the list of a prefix. Gaps may be nil: older agents send none.
+// HiddenError returns an error if the policy may hide paths from the list of a prefix. Gaps may be nil.
 func HiddenError(prefix string, gaps *apiv1.Gaps) error {
 	switch {
 	case gaps.GetDenied():

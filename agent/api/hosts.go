@@ -24,6 +24,9 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 	if h.GetError() != "" {
 		lines = append(lines, h.GetError())
 	}
+	if h.GetTooOld() {
+		lines = append(lines, "its release is too old to work with this one: upgrade it")
+	}
 	if advice && h.GetLastHeard() != nil {
 		lines = append(lines, "last heard "+h.GetLastHeard().AsTime().Format(time.RFC3339))
 	}

@@ -18,11 +18,11 @@ const FilesHeader = "Syncagent-Files"
 
 // WholeHeader is the header of a caller that can choose among agents. With it, a list, count or watch fails with CodeReadsLess instead
 // of leaving out what the caller may read and the agent may not. An answer with the header sends the caller on: the call has failed
-// without storing anything, and another agent may serve it. It is no field because older agents would refuse that.
+// without storing anything, and another agent may serve it.
 const WholeHeader = "Syncagent-Whole"
 
-// SendOnHeader takes the place of WholeHeader in the answer to an unsigned write. After WholeHeader, clients before 0.5.0 would treat the
-// write as a read: they would repeat it on a third agent if their connection to the second one broke.
+// SendOnHeader takes the place of WholeHeader in the answer to an unsigned write. Unlike a read, such a write is not repeated
+// on a third agent if the connection to the second one breaks.
 const SendOnHeader = "Syncagent-Send-On"
 
 // The values of WholeHeader.
@@ -40,7 +40,7 @@ const RenewalsHeader = "Syncagent-Renewals"
 const KeepAliveHeader = "Syncagent-Keep-Alive"
 
 // CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so
-// the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
+// the default debounce does not delay commands. Without it only a small Batch is.
 const CompleteHeader = "Syncagent-Complete"
 
 // SignAgainHeader comes with an error of CodePrecondition. It says, with true or false, whether only the time of a relayed write is at

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 )
 
 const day = 24 * time.Hour
@@ -153,7 +154,7 @@ func TestAlarms(t *testing.T) {
 			t.Errorf("raised: %v, want %v", raised, want)
 		}
 		for _, path := range want {
-			if raised[AlarmEnds+" "+path] == "" {
+			if raised[alarmcode.CertificateEnds+" "+path] == "" {
 				t.Errorf("nothing about %s in %v", path, raised)
 			}
 		}
@@ -166,7 +167,7 @@ func TestAlarms(t *testing.T) {
 	put("/certs/short", old.sign(t, "short", 6*day, 2*day))
 	put("/certs/ended", old.sign(t, "ended", 90*day, -day))
 	check("/certs/late", "/certs/ended")
-	if !strings.Contains(raised[AlarmEnds+" /certs/ended"], "expired on 2026-12-31") {
+	if !strings.Contains(raised[alarmcode.CertificateEnds+" /certs/ended"], "expired on 2026-12-31") {
 		t.Error(raised)
 	}
 	put("/certs/late", old.sign(t, "late", 90*day, 90*day))

@@ -22,13 +22,6 @@ import (
 )
 
 const (
-	// AlarmEnds is the code of the alarm that a certificate has ended or soon will.
-	AlarmEnds = "certificate-ends"
-	// AlarmFaulty is the code of the alarm that a server cannot use a certificate.
-	AlarmFaulty = "certificate-faulty"
-	// AlarmNames is the code of the alarm that a certificate was replaced by one that lacks some of its names.
-	AlarmNames = "certificate-names"
-
 	interval = 5 * time.Second
 	maxFiles = 10_000 // more are not looked at
 )

@@ -27,7 +27,7 @@ import (
 //	oneof    the words that are allowed
 //	path     it is a file or directory: a relative one starts at the directory of File
 //	reload   it takes effect by Agent.Reload, all others wait for a restart
-//	newer    the first release does not know it, so it stands in a comment while it has its default
+//	comment  it stands in a comment while it has its default, so that scripts can append it to the file
 //	env      "no": only the file can set it
 //	example  of a mirror and the like: the value in the example
 //	flag     of a mirror or template: the help of its flag, with the word for the value in <>
@@ -51,7 +51,7 @@ type Config struct {
 	Admins  []string `yaml:"admins"`
 
 	// Trust exactly the keys in `admins`, even if they have handed the network over to others.
-	AdminsFixed bool `yaml:"admins_fixed" newer:"true"`
+	AdminsFixed bool `yaml:"admins_fixed" comment:"true"`
 
 	// Where to listen for other agents: host:port, which means TCP and QUIC (UDP), or multiaddresses. Open this port in the firewall.
 	// Prefer 0.0.0.0:7424 or an IP address: a host name binds only one of its addresses, which is often loopback.
@@ -65,17 +65,17 @@ type Config struct {
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
 
 	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/fleet.md.
-	NetworkToken string `yaml:"network_token" newer:"true" env:"no"`
+	NetworkToken string `yaml:"network_token" comment:"true" env:"no"`
 
 	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.
 	// With an invitation, the host generates its identity key at the first start.
-	Invitation string `yaml:"invitation" newer:"true" env:"no"`
+	Invitation string `yaml:"invitation" comment:"true" env:"no"`
 
 	// A file that contains the invitation, as an alternative to the setting above.
-	InvitationPath string `yaml:"invitation_file" newer:"true" path:"true"`
+	InvitationPath string `yaml:"invitation_file" comment:"true" path:"true"`
 
 	// The signed policy that a new host starts with, in place of the file policy.txt. `syncagent acl apply` changes the policy.
-	FirstPolicy string `yaml:"first_policy" newer:"true" env:"no"`
+	FirstPolicy string `yaml:"first_policy" comment:"true" env:"no"`
 
 	API APIConfig `yaml:"api"`
 
@@ -97,7 +97,7 @@ type Config struct {
 	Mirrors []MirrorConfig `yaml:"mirrors" reload:"true"`
 
 	// Files that are rendered from values of the store, see docs/templates.md. An entry looks like this:
-	Templates []TemplateConfig `yaml:"templates" reload:"true" newer:"true"`
+	Templates []TemplateConfig `yaml:"templates" reload:"true" comment:"true"`
 
 	// Commands that run after mirrored files changed. A command reads the changed paths from standard input, and more in the
 	// variables SYNCAGENT_PREFIX, SYNCAGENT_DIR, SYNCAGENT_CHANGED and SYNCAGENT_WRITE. An entry looks like this:
@@ -165,7 +165,7 @@ type StoreConfig struct {
 	History Duration `yaml:"history" default:"7d"`
 	// How long deletes made through this agent are remembered (as tombstones), at least 30d. A host that was offline for longer can
 	// bring deleted values back. Each tombstone takes about 300 bytes on every host.
-	Deletes Duration `yaml:"deletes" default:"90d" newer:"true"`
+	Deletes Duration `yaml:"deletes" default:"90d" comment:"true"`
 }
 
 // LimitsConfig bounds what callers of the API can take, and peers.
@@ -196,7 +196,7 @@ type LogConfig struct {
 	// Access log: a line at level info for each API request: caller, method, duration and result. Values are never logged.
 	Requests bool `yaml:"requests" reload:"true"`
 	// Turns on the access log, and adds the paths or prefixes that each request names. Anyone who can read the log then sees these names.
-	Paths bool `yaml:"paths" reload:"true" newer:"true"`
+	Paths bool `yaml:"paths" reload:"true" comment:"true"`
 }
 
 // LevelsConfig has log levels of single parts. Empty ones are that of LogConfig.

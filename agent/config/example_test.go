@@ -132,7 +132,7 @@ func (c comments) section(of reflect.Value, indent string) (out string) {
 		if !s.isText() {
 			out += strings.Replace(c.entry(s.value.Type().Elem()), "#     ", "#   - ", 1)
 		}
-		if f.Tag.Get("newer") == "true" {
+		if f.Tag.Get("comment") == "true" {
 			key = "# " + key
 		}
 		out += indent + key + ":" + s.yaml()

@@ -27,12 +27,12 @@ func Write(file string, c Config) error {
 // Load reads the same settings from it.
 func (c Config) Render() []byte {
 	values := map[string]string{}
-	changed := map[string]bool{} // keys that the first release does not know: they are in comments as long as they have their default
+	changed := map[string]bool{} // keys that leave their comment, because they no longer have their default
 	standard := Default()
 	was := standard.settings()
 	for i, s := range c.settings() {
 		values[s.key] = s.yaml()
-		changed[s.key] = s.tag.Get("newer") == "true" && s.yaml() != was[i].yaml()
+		changed[s.key] = s.tag.Get("comment") == "true" && s.yaml() != was[i].yaml()
 	}
 	var out bytes.Buffer
 	var sections []string // that the line lies in, two spaces each

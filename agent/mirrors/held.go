@@ -26,7 +26,7 @@ type heldFiles struct {
 	file string // empty: nothing is kept
 	log  *slog.Logger
 
-	byDir   map[string]heldService // nil: there was never a list, as with a syncagent-services of 0.7.0
+	byDir   map[string]heldService // nil: there was never a list
 	unsaved bool                   // the last write of the file has failed, and that is logged
 }
 

@@ -25,11 +25,11 @@ func (one *Mirror) runLock(ctx context.Context) {
 	})
 }
 
-// askLock sends a request about the lock to the agent. It returns no answer and no error if the agent's release has no restart locks.
+// askLock sends a request about the lock to the agent.
 func (one *Mirror) askLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAnswer, error) {
 	if one.prepare == nil {
 		return nil, api.Errorf(api.CodePrecondition, "the mirror has no agent on this host")
 	}
 	answer, err := one.prepare(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Lock: r}})
-	return answer.GetLock(), err
+	return answer.GetLock(), namingRight(err)
 }

@@ -9,7 +9,7 @@ import (
 // The mirrors and gates of a host know a renewed value by the first version that the host saw, see package staging. Other hosts and
 // --wait know it by other versions. These functions translate where a version enters or leaves.
 
-// forOtherHosts returns values with their last renewals, which is how earlier releases know them, and with the hashes of their contents.
+// forOtherHosts returns values with their last renewals, by which other hosts know them, and with the hashes of their contents.
 func (n *waveNetwork) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.WaitingValue) {
 	last := func(path, text string) (string, []byte) {
 		v, _, _ := record.ParseVersion(text) // empty is none

@@ -67,7 +67,6 @@ type service struct {
 	serviceInfo
 	state                // without its gate
 	gate       *waveGate // nil: its changes do not wait for other hosts
-	stopped    bool      // its last turn said that another host has stopped its change
 	removed    bool      // its end is no fault; set by markRemoved until its next report
 	returns    bool      // it has ended with its host, or has not reported since the agent's start; see mayStillReport
 	slot       *commandSlot

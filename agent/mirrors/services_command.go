@@ -89,9 +89,8 @@ func (s *commandSlot) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.Mi
 // runningService is a service that takes commands, as its last report described it.
 type runningService struct {
 	*commandSlot
-	last    state
-	stopped bool // see service
-	mode    string
+	last state
+	mode string
 }
 
 func (r runningService) direction() string { return r.mode }

@@ -192,7 +192,7 @@ func (s *silence) tick() {
 // askAgent is a template.KeepRule that leaves the decision to the agent of this host.
 type askAgent func(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
 
-// Kept returns nothing without an agent on this host, or with one of an earlier release.
+// Kept returns nothing without an agent on this host, or without the right to ask it.
 func (ask askAgent) Kept(ctx context.Context, listed []template.Listed) (kept []template.Kept, err error) {
 	for some := range slices.Chunk(listed, api.MaxKnown) {
 		question := &apiv1.MirrorPreparation{}
@@ -204,6 +204,9 @@ func (ask askAgent) Kept(ctx context.Context, listed []template.Listed) (kept []
 			question.Missing = append(question.Missing, asked)
 		}
 		answer, err := ask(ctx, &apiv1.ReportMirrorRequest{Prepare: question})
+		if codeOf(err) == api.CodeDenied { // nothing is known of other hosts, so expired values go
+			return nil, nil
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -109,7 +109,7 @@ func (one *Mirror) state() state {
 		s.status.Verdict = &apiv1.Verdict{}
 	}
 	s.unsettled = s.unsettled[max(0, len(s.unsettled)-maxUnsettled):]
-	s.status.Unchecked = cmp.Or(status.Omitted, status.Unchecked) // earlier agents and scripts look for both there
+	s.status.Unchecked = cmp.Or(status.Omitted, status.Unchecked) // scripts look for both there
 	if one.template != nil {
 		s.template, s.status.PublicError = one.template.TemplateDigest(), cmp.Or(one.template.PublicError(), publicStop(status))
 	}

@@ -11,7 +11,7 @@ import (
 
 // A mirror that fails with a change may have failed without it, too. Then its refusal must stop nobody. The journal says whether and how
 // a change has failed. It does not say with which versions of the store the trouble began: it forgets a verdict when the next change is
-// tried, and the services of earlier releases report none of that. So the gate notes these versions each time it lets a change through.
+// tried. So the gate notes these versions each time it lets a change through.
 
 // sinceFirstFill, as FailsAt, says that the mirror failed before its gate had let anything through.
 const sinceFirstFill = "/"

@@ -152,7 +152,7 @@ func (g *waveGate) passedAt(ctx context.Context, host record.PublicKey, values [
 		if err != nil {
 			break
 		}
-		all := answer.Kind == wave.Healthy && !answer.Partial // an earlier release does not list the paths that have passed
+		all := answer.Kind == wave.Healthy && !answer.Partial // such an answer need not list its paths
 		for _, p := range page {
 			if all || isRepair(answer.Answer) || slices.Contains(answer.passed, p.Path) {
 				passed = append(passed, p)

@@ -23,7 +23,7 @@ import (
 const maxCanaries = 8
 
 // coverage is stored with Reached, so that another driver knows it although a canary has died, or its template has changed with the
-// rollout. Earlier releases ignore it.
+// rollout.
 type coverage struct {
 	// Canaries has lists of hosts. The present step ends only when one of each list has passed.
 	Canaries [][]string `json:"canaries,omitempty"`

@@ -18,7 +18,7 @@ type set struct {
 	mixed    bool          // its members are the hosts that are like no other
 	members  []Host
 	provers  []Host // whose success counts for the members; a host whose text has stayed the same is none
-	presumed []Host // use the file under an earlier release, so their success may count
+	presumed []Host // use the file, but have not said how, so their success may count
 	sharers  []Host // use the file in any role, and their text has not stayed the same; in an open set, none once one of them has passed
 }
 

@@ -22,7 +22,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/alarmcode"
 )
 
 // overHTTP2 returns a client that speaks HTTP/2 without TLS on the socket, as gRPC does.
@@ -178,11 +178,11 @@ func TestReadyOnceAdmitted(t *testing.T) {
 		"no policy": {func(s *Server) { s.service.Store.(*fake.Store).InForce = nil }, http.StatusServiceUnavailable},
 		"refused": {func(s *Server) {
 			s.service.Options.Peers = &unreached{}
-			s.service.Alarms.Raise(p2p.AlarmInvitation, "", "withdrawn")
+			s.service.Alarms.Raise(alarmcode.Invitation, "", "withdrawn")
 		}, http.StatusServiceUnavailable},
 		"refused by one": {func(s *Server) {
 			s.service.Options.Peers = &fake.SampleNetwork{}
-			s.service.Alarms.Raise(p2p.AlarmInvitation, "", "ended")
+			s.service.Alarms.Raise(alarmcode.Invitation, "", "ended")
 		}, http.StatusOK},
 		"began alone": {func(s *Server) { s.service.Unmet = func() bool { return true } }, http.StatusServiceUnavailable},
 		"not named":   {func(s *Server) { s.service.Self = record.PublicKey{99} }, http.StatusServiceUnavailable},

@@ -78,7 +78,7 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		return err
 	}
 	v.out.message.Expelled, v.out.message.ReturningReaders = v.expelled(), inforce.ReturningReaders(v.now, v.next)
-	losses, err := acl.ReadLossesContext(ctx, v.now, v.next, live)
+	losses, err := acl.ReadLosses(ctx, v.now, v.next, live)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (v *preview) sendChange(c crdtstore.PathChange) error {
 }
 
 func (v *preview) sendRights(ctx context.Context) error {
-	changes, err := acl.DiffContext(ctx, v.now, v.next)
+	changes, err := acl.Diff(ctx, v.now, v.next)
 	if err != nil {
 		return err
 	}

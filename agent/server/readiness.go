@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/p2p"
+	"syncagent/internal/alarmcode"
 )
 
 // readiness answers /readyz. With ?admitted, an agent is ready only while it is admitted: before that it has no values to give, and a
-// rolling update must not move on. Other parameters are ignored, as earlier releases ignore all.
+// rolling update must not move on. Other parameters are ignored.
 func (s *Server) readiness(w http.ResponseWriter, r *http.Request) {
 	serves := s.service.Serves()
 	if serves && r.URL.Query().Has("admitted") && !s.service.admitted() {
@@ -22,7 +22,7 @@ func (s *Server) readiness(w http.ResponseWriter, r *http.Request) {
 // admitted reports whether this host is a member, and not just in its own view. A host that has founded the network
 // alone counts only if there is nobody to answer, as in a cluster of one node.
 func (s *service) admitted() bool {
-	refused := slices.ContainsFunc(s.Alarms.Messages(), func(a *apiv1.Alarm) bool { return a.GetCode() == p2p.AlarmInvitation })
+	refused := slices.ContainsFunc(s.Alarms.Messages(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.Invitation })
 	// Where a member is connected, the refusal is that of a part which began alone. One such host must not make all others unready.
 	refused = refused && !slices.ContainsFunc(s.Options.Peers.Peers(), (*apiv1.Peer).GetConnected)
 	unmet := s.Unmet != nil && s.Unmet()

@@ -49,7 +49,7 @@ func whoCalls(t *testing.T, s *testServer) map[string]*access.Caller {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return access.Certificate([]*x509.Certificate{leaf}, s.fake.InForce, nil, time.Now())
+		return (&access.Chain{Certs: []*x509.Certificate{leaf}}).Caller(s.fake.InForce, nil, time.Now())
 	}
 	rules := access.ParseLocalRules([]access.LocalRule{
 		{User: "1", Rules: []string{"/conf read", "control"}}, {User: "2", Rules: []string{"/conf read"}}, {User: "3", Rules: []string{"/conf write"}},

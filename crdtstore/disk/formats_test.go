@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -53,18 +52,26 @@ func TestFormatsOfBadger(t *testing.T) {
 	checkTables(t, dir)
 }
 
-// wantRows requires that Salvage finds exactly these rows, and nothing that it cannot read.
+// wantRows requires that salvageFile finds exactly these rows, and nothing that it cannot read.
 func wantRows(t *testing.T, where, dir string, want map[string]string) {
 	t.Helper()
-	var warnings bytes.Buffer
 	got := map[string]string{}
-	Salvage(dir, slog.New(slog.NewTextHandler(&warnings, nil)), func(key, value []byte) {
-		if _, ok := want[string(key)]; ok || !bytes.HasPrefix(key, []byte("!badger!")) && string(key) != "large" {
-			got[string(key)] = string(value)
+	files, err := rowFiles(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range files {
+		damage, err := salvageFile(name, func(r rowVersion) {
+			if _, ok := want[string(r.key)]; ok || !bytes.HasPrefix(r.key, []byte("!badger!")) && string(r.key) != "large" {
+				got[string(r.key)] = string(r.value)
+			}
+		})
+		if err != nil || damage.any() {
+			t.Errorf("%s: %s is damaged: %v", where, name, err)
 		}
-	})
-	if !maps.Equal(got, want) || warnings.Len() > 0 {
-		t.Errorf("%s: %d rows of %d are read, or not as they were written\n%s", where, len(got), len(want), &warnings)
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("%s: %d rows of %d are read, or not as they were written", where, len(got), len(want))
 	}
 }
 

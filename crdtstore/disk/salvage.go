@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -36,22 +35,6 @@ const (
 func visitRow(key, value []byte, meta byte, fn func(rowVersion)) {
 	if meta&inValueLog == 0 && !bytes.HasPrefix(key, []byte("!badger!")) && !bytes.Equal(y.ParseKey(key), syncMark) {
 		fn(rowVersion{key: y.ParseKey(key), value: value, at: y.ParseTs(key), deleted: meta&isDelete != 0})
-	}
-}
-
-// Salvage calls fn for every row that can still be read in the damaged DB in dir, of its tables and its logs. Rows come in
-// no order, and older versions of them come too: the caller has to know by its content what a row is worth. Key and value
-// are valid during the call only. What cannot be read is logged. Recover keeps the versions apart.
-func Salvage(dir string, log *slog.Logger, fn func(key, value []byte)) {
-	files, err := rowFiles(dir)
-	if err != nil {
-		log.Warn("the damaged store is unreadable", "error", err)
-	}
-	for _, name := range files {
-		found, err := salvageFile(name, func(r rowVersion) { fn(r.key, r.value) })
-		if err != nil || found.any() {
-			log.Warn("a file of the damaged store is unreadable", "file", filepath.Base(name), "error", err)
-		}
 	}
 }
 

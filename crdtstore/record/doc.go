@@ -8,9 +8,6 @@
 // valid would split the fleet for good.
 package record
 
-// Format is the number of these layouts.
-const Format = 1
-
-// LastFormat is the highest number that this program reads and writes. A policy says which one a network writes. Format 2 has
+// LastFormat is the highest number of these layouts that this program reads and writes. A policy says which one a network writes. Format 2 has
 // the same layouts: an agent that knows it needs only the previous one of the blocks that a block links to, and knows marks.
 const LastFormat = 2

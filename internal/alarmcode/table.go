@@ -85,6 +85,11 @@ var (
 		Hint: "name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or upgrade the connected hosts if " +
 			"they run an older version",
 	})
+	PeerTooOld = define(Kind{
+		Code:  "peer-too-old",
+		Means: "this host refuses to sync with a member, because that runs a release which is too old",
+		Hint:  "upgrade syncagent on the host that the message names",
+	})
 	Invitation = define(Kind{
 		Code:  "invitation",
 		Means: "other hosts reject the invitation of this host; the message says why",

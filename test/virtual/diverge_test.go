@@ -11,8 +11,8 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
-	"syncagent/p2p"
 )
 
 // damage is a store with something wrong that no sync can mend, from a moment on.
@@ -82,7 +82,7 @@ func diverge(t *testing.T, n int, set func(*damage, bool)) (raised, ended time.D
 	alarms := make([]atomic.Bool, n)
 	for i, a := range f.agents {
 		a.alarm = func(code, message string) {
-			if code != p2p.AlarmDiverged {
+			if code != alarmcode.Diverged {
 				t.Errorf("a%d alarms: %s: %s", i, code, message)
 			}
 			alarms[i].Store(message != "")

@@ -12,14 +12,15 @@
 package apiv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -2241,8 +2242,8 @@ type HostProgress struct {
 	Triggered int64 `protobuf:"varint,10,opt,name=triggered,proto3" json:"triggered,omitempty"`
 	// Why a change waits there for other hosts, although nothing has failed; may be empty.
 	Waiting string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// From Wait, above STAGE_STORED; from Rollout only for an output or a failing holder. Absent: the host was not asked, has not answered in
-	// time, or runs an earlier release.
+	// From Wait, above STAGE_STORED; from Rollout only for an output or a failing holder. Absent: the host was not asked, or has not answered in
+	// time.
 	Activity *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
 	// Only for a RolloutRequest with uses_of.
 	Uses          *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
@@ -2421,7 +2422,7 @@ type FileUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Their places in the question, from 0.
 	Paths []uint32 `protobuf:"varint,1,rep,packed,name=paths,proto3" json:"paths,omitempty"`
-	// As in WaveQuestion, but with a command only if one runs for these paths. 0: a service of an earlier release does not say.
+	// As in WaveQuestion, but with a command only if one runs for these paths.
 	Tests    uint32 `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
 	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
 	// Its files take the steps of rollouts.
@@ -2594,10 +2595,10 @@ type RolloutRequest struct {
 	// How long to wait for those that do not answer; absent: 3 seconds.
 	Timeout *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// A host that is done with the entries, but not with a delete below the path, gets an error. That question may outlast the timeout.
-	// If no entry is left, the call then fails with the code replicas. Earlier agents refuse this field.
+	// If no entry is left, the call then fails with the code replicas.
 	Removals bool `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
 	// In place of the progress below the path: how do the hosts use these paths? At most 500; they need not exist. Each host that may read
-	// one answers with uses or an error, or with neither if it runs an earlier release. Earlier agents refuse this field.
+	// one answers with uses or an error.
 	UsesOf        []string `protobuf:"bytes,4,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4745,7 +4746,7 @@ type Mirror struct {
 	Service string `protobuf:"bytes,21,opt,name=service,proto3" json:"service,omitempty"`
 	// Why a change waits for other hosts, none of which has stopped it. Empty: none waits. In a ReportMirrorRequest: revision 4.
 	Waits string `protobuf:"bytes,22,opt,name=waits,proto3" json:"waits,omitempty"`
-	// What its commands have made of the files that it has. Absent from earlier agents. In a ReportMirrorRequest: revision 4.
+	// What its commands have made of the files that it has. In a ReportMirrorRequest: revision 4.
 	Verdict *Verdict `protobuf:"bytes,23,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// Of a template: last_error for those who may read its prefix, but perhaps not the template. In a ReportMirrorRequest: revision 4.
 	PublicError string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
@@ -5519,7 +5520,7 @@ type ConfirmMirrorRequest struct {
 	// write the paths.
 	AllHosts bool `protobuf:"varint,2,opt,name=all_hosts,json=allHosts,proto3" json:"all_hosts,omitempty"`
 	// Grant nothing, and answer with needs_yes, if a change that is refused, stopped or on trial would be forced together with
-	// something else. Agents before 0.5.0 refuse this field and the next.
+	// something else.
 	Ask bool `protobuf:"varint,3,opt,name=ask,proto3" json:"ask,omitempty"`
 	// Grant all of that. A request with neither field does so too, but forces a change on trial only if nothing else is held.
 	Yes           bool `protobuf:"varint,4,opt,name=yes,proto3" json:"yes,omitempty"`
@@ -5667,7 +5668,7 @@ type ConfirmMirrorResponse struct {
 	Changes int64 `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
 	// How many values leave a template that had stayed after their expiry.
 	Released int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
-	// What was granted, or with needs_yes, what would be. A service before 0.5.0 does not tell all of it.
+	// What was granted, or with needs_yes, what would be.
 	Holds []*MirrorHold `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
 	// To ask: nothing was granted.
 	NeedsYes bool `protobuf:"varint,5,opt,name=needs_yes,json=needsYes,proto3" json:"needs_yes,omitempty"`
@@ -6563,8 +6564,7 @@ type ShowResponse struct {
 	// in force lacks.
 	Others [][]byte `protobuf:"bytes,7,rep,name=others,proto3" json:"others,omitempty"`
 	// Unmerged texts of keys that are no longer trusted, if they have such lines that the one in force lacks. Nothing in them counts.
-	Untrusted [][]byte `protobuf:"bytes,8,rep,name=untrusted,proto3" json:"untrusted,omitempty"`
-	// Absent: the agent is of an earlier release.
+	Untrusted [][]byte   `protobuf:"bytes,8,rep,name=untrusted,proto3" json:"untrusted,omitempty"`
 	Decisions *Decisions `protobuf:"bytes,9,opt,name=decisions,proto3" json:"decisions,omitempty"`
 	// Absent: the agent is of a release that follows no handover.
 	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`
@@ -7267,7 +7267,7 @@ type PreviewRequest struct {
 	AskReaders bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
 	// Revision 1: peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
 	Admins []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
-	// List the versions that would become void. Agents before 0.4.0 refuse it.
+	// List the versions that would become void.
 	Voided        bool `protobuf:"varint,5,opt,name=voided,proto3" json:"voided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8784,7 +8784,7 @@ type Host struct {
 	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	// Blocks that it lacks and this agent has.
 	Behind int64 `protobuf:"varint,6,opt,name=behind,proto3" json:"behind,omitempty"`
-	// Absent: it did not answer, or its version does not report.
+	// Absent: it did not answer.
 	Report *HostReport `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`
 	// The names of the invitations by which it came; empty: the policy names it.
 	Invitations []string `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
@@ -8794,7 +8794,9 @@ type Host struct {
 	// As in Peer. It is also known of a host that is away.
 	FollowsHandovers bool `protobuf:"varint,11,opt,name=follows_handovers,json=followsHandovers,proto3" json:"follows_handovers,omitempty"`
 	// Of a host that is away: when one of the answering hosts last heard it. Absent: none has since its own start.
-	LastHeard     *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=last_heard,json=lastHeard,proto3" json:"last_heard,omitempty"`
+	LastHeard *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=last_heard,json=lastHeard,proto3" json:"last_heard,omitempty"`
+	// It runs a release before the last one, which does not work together with this one.
+	TooOld        bool `protobuf:"varint,21,opt,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8913,6 +8915,13 @@ func (x *Host) GetLastHeard() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Host) GetTooOld() bool {
+	if x != nil {
+		return x.TooOld
+	}
+	return false
+}
+
 // HostReport is what an agent tells another member about itself.
 type HostReport struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8932,7 +8941,7 @@ type HostReport struct {
 	SplayMs int64 `protobuf:"varint,10,opt,name=splay_ms,json=splayMs,proto3" json:"splay_ms,omitempty"`
 	// Where it serves the API by TLS, as https://HOST:PORT. Empty: it does not, or its certificate names no host.
 	Api string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
-	// The answer to a WaveQuestion, in place of all other fields. Earlier releases ignore the question, and send those.
+	// The answer to a WaveQuestion, in place of all other fields.
 	Wave *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
 	// Likewise the answer to a DeletesQuestion. Absent: the host cannot say.
 	Deletes *DeletesAnswer `protobuf:"bytes,13,opt,name=deletes,proto3" json:"deletes,omitempty"`
@@ -8963,7 +8972,9 @@ type HostReport struct {
 	// Its release knows the setting restart_lock.
 	RestartLocks bool `protobuf:"varint,120,opt,name=restart_locks,json=restartLocks,proto3" json:"restart_locks,omitempty"`
 	// The first 50 mirrors that wait for a restart lock.
-	LockWaits     []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
+	LockWaits []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
+	// Of the agent's code, which the version of a program that embeds it does not show. 0: 0.9.0 or earlier.
+	Revision      uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9185,6 +9196,13 @@ func (x *HostReport) GetLockWaits() []*LockWait {
 		return x.LockWaits
 	}
 	return nil
+}
+
+func (x *HostReport) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 type LockWait struct {
@@ -11096,7 +11114,7 @@ type ReportMirrorRequest struct {
 	Revision uint32 `protobuf:"varint,25,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Revision 4: all else that the agent needs to know.
 	State *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
-	// This is no report, but a list from syncagent-services. Nothing counts beside it. Agents up to 0.7.0 refuse it.
+	// This is no report, but a list from syncagent-services. Nothing counts beside it.
 	HeldFiles     *HeldFiles `protobuf:"bytes,50,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11571,9 +11589,9 @@ type MirrorPreparation struct {
 	// In place of that, and answered at once: values with a TTL that a template has listed, and the store does not list any more. Which
 	// of them stay in the list? At most 1000.
 	Missing []*ListedValue `protobuf:"bytes,30,rep,name=missing,proto3" json:"missing,omitempty"`
-	// In place of these, and answered at once. Agents before 0.4.0 refuse it.
+	// In place of these, and answered at once.
 	Conflicts *ConflictQuestion `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
-	// In place of these. Agents of 0.7.0 or earlier refuse it.
+	// In place of these.
 	Lock          *LockRequest `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12429,7 +12447,7 @@ type MirrorCommand struct {
 	// Remove the files that it holds.
 	Confirm   bool                `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	StartAnew *ResetMirrorRequest `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
-	// List all that a confirmation could grant. Mirrors before 0.5.0 send an empty result.
+	// List all that a confirmation could grant.
 	ListHolds bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
 	// Say what it has of some paths. Mirrors of 0.6.0 or earlier send an empty result.
 	Copies *MirrorCopiesQuestion `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
@@ -14380,7 +14398,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\bR\x04echo\"9\n" +
 	"\rHostsResponse\x12(\n" +
-	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xa8\x03\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xc1\x03\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -14395,7 +14413,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\astopped\x12+\n" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
-	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"\xe2\b\n" +
+	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\x12\x17\n" +
+	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xfe\b\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -14428,7 +14447,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fblock_digest\x18d \x01(\tR\vblockDigest\x12#\n" +
 	"\rrestart_locks\x18x \x01(\bR\frestartLocks\x125\n" +
 	"\n" +
-	"lock_waits\x18y \x03(\v2\x16.syncagent.v1.LockWaitR\tlockWaits\x1a8\n" +
+	"lock_waits\x18y \x03(\v2\x16.syncagent.v1.LockWaitR\tlockWaits\x12\x1a\n" +
+	"\brevision\x18z \x01(\rR\brevision\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +

@@ -67,6 +67,7 @@ func (o Responder) report() *apiv1.HostReport {
 		}
 	}
 	r.RestartLocks = true
+	r.Revision = revision
 	for _, m := range mirrors {
 		if m.GetLockWait() != "" && len(r.LockWaits) < maxHostAlarms {
 			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait()})
@@ -161,6 +162,7 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 		out.FailingProbes = append(out.FailingProbes, shortText(prefix))
 	}
 	out.RestartLocks = r.GetRestartLocks()
+	out.Revision = r.GetRevision()
 	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
 		seen := &apiv1.LockWait{}
 		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {

@@ -46,7 +46,7 @@ func acme(t *testing.T) *access.Caller {
 	}
 	authorities := x509.NewCertPool()
 	authorities.AddCert(chain[0])
-	c, err := access.Certificate(chain, nil, authorities, time.Now())
+	c, err := (&access.Chain{Certs: chain}).Caller(nil, authorities, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,7 @@ func (s Source) confirmed(ctx context.Context, gone []*apiv1.KnownResponse_Answe
 }
 
 // Lifetimes implements mirror.Renewer. It returns, by path, when a version with a TTL expires, and whether it was renewed or deleted.
-// To renew a value is to write it again with a later expiry. An agent of an earlier release names only the deletes.
+// To renew a value is to write it again with a later expiry.
 func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
 	asked := knownRequest(versions)
 	answers, err := s.agent().Known(ctx, asked)

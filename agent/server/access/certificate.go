@@ -15,13 +15,6 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Certificate returns the caller for a chain of client certificates, whose first one's key the TLS handshake has verified.
-// That certificate either holds an identity key which the policy names, signed by anyone, or bears a name and is signed by
-// an authority in clientCAs, which may be nil. The policy may be nil, too.
-func Certificate(certs []*x509.Certificate, p *acl.Policy, clientCAs *x509.CertPool, now time.Time) (*Caller, error) {
-	return (&Chain{Certs: certs}).Caller(p, clientCAs, now)
-}
-
 // Chain is the certificates of a client that is identified again and again. It remembers who has signed them, as checking the signatures
 // is most of the work. It is for one goroutine at a time.
 type Chain struct {
@@ -51,7 +44,9 @@ func (ch *Chain) verify(authorities *x509.CertPool, now time.Time) error {
 	return nil
 }
 
-// Caller is Certificate for the chain. The pool must not be modified between two calls.
+// Caller returns the caller for the chain, whose first certificate's key the TLS handshake has verified. That certificate either holds
+// an identity key which the policy names, signed by anyone, or bears a name and is signed by an authority in clientCAs.
+// The policy and the pool may be nil. The pool must not be modified between two calls.
 func (ch *Chain) Caller(p *acl.Policy, clientCAs *x509.CertPool, now time.Time) (*Caller, error) {
 	leaf := ch.Certs[0]
 	if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {

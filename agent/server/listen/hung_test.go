@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
@@ -25,7 +26,7 @@ func TestFilesOnAHungMountHoldUpNothing(t *testing.T) {
 		for _, name := range []string{c.TLS.names(), c.TokenFile} {
 			_, _ = stall.Read(name, func() (bool, error) { return <-mount, nil }) // an earlier look still waits for the files
 		}
-		if err := l.auth.refresh(); err != nil || l.auth.current() == nil || !slices.Equal(raised.list(), []string{AlarmTLSFiles}) {
+		if err := l.auth.refresh(); err != nil || l.auth.current() == nil || !slices.Equal(raised.list(), []string{alarmcode.TLSFiles}) {
 			t.Errorf("%v, with the alarms %q", err, raised.list())
 		}
 		if err := CheckToken(c.TokenFile); !errors.Is(err, stall.ErrHangs) {

@@ -133,9 +133,6 @@ func (a *tlsAuth) use(c TLS) {
 	a.wanted = c
 }
 
-// AlarmTLSFiles is the code of the alarm that new TLS files are invalid.
-const AlarmTLSFiles = "tls-files"
-
 // refresh reads the files if they are others than those in use. Invalid ones raise an alarm, and the old ones stay in use;
 // if there are none yet, it returns what is wrong.
 func (a *tlsAuth) refresh() error {
@@ -224,9 +221,6 @@ func (a *tlsAuth) identify(chain *access.Chain) (*access.Caller, error) {
 
 // expirySoon is how long before the end of a certificate it is time to make the next.
 const expirySoon = 14 * 24 * time.Hour
-
-// AlarmTLSExpiry is the code of the alarm that a certificate has ended or soon will.
-const AlarmTLSExpiry = "tls-ends"
 
 // Expiry is the end of a certificate in the files of a TLS.
 type Expiry struct {

@@ -16,8 +16,8 @@
 //	sync     ask (block digests)    -> parcels*, done                      these blocks and some ancestors
 //	sync     heads                  -> heads, done (with a count: how many of the asker's heads are unknown)
 //	sync     progress               -> progress                            how far the other is with some versions
-//	sync     report, ping           -> report, pong                        the state of the other, or its answer to the payload; older agents send pong only
-//	sync     echo (padding), ping   -> echo (padding), pong                to try the line; older agents send pong only
+//	sync     report, ping           -> report, pong                        the state of the other, or its answer to the payload
+//	sync     echo (padding), ping   -> echo (padding), pong                to try the line
 //	sync     compare                -> compare, or listed*, done           what differs between the two
 //	relay    near (members)         -> near                                to which of them the other is connected
 //	relay    relay (member)         -> a secure connection to that member, which carries a stream for questions and wants

@@ -14,8 +14,7 @@ const (
 	MaxGossipEntry = 64 << 10                 // bytes of an entry in it
 )
 
-// SentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not forwarded. Older agents
-// see a nonce like any other.
+// SentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not forwarded.
 const SentToAll = "SAD1"
 
 // Gossip is a parsed message of the topic.

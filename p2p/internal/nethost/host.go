@@ -142,7 +142,6 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 }
 
 // addTransports adds TCP, with Noise and yamux, and QUIC. TCP has no TLS, whose certificates depend on the clocks of both sides.
-// Earlier releases ask for TLS first, and then take Noise.
 func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, tcp TCP, more []quicreuse.Option, meet MeetStranger) error {
 	overNoise, err := noise.New(noise.ID, key, muxers)
 	if err != nil {

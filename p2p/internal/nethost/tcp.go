@@ -42,7 +42,7 @@ func (t TCP) DialContext(ctx context.Context, network, hostPort string) (net.Con
 	return d.DialContext(ctx, network, behindStandIn(hostPort))
 }
 
-// listen asks for small segments, too: the caller may be a proxy or an earlier release. It does not reuse ports, or a second agent on the
+// listen asks for small segments, too: the caller may be a proxy. It does not reuse ports, or a second agent on the
 // same port would get half of the connections instead of an error.
 func (t TCP) listen(network, hostPort string) (net.Listener, error) {
 	if t.Listen != nil {

@@ -1,0 +1,157 @@
+package mirrors
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/source"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/internal/pause"
+)
+
+// failingAgent fails the reports of a service with a code. Without one, it lets every change go.
+type failingAgent struct {
+	apiv1connect.MirrorsClient
+	code atomic.Pointer[api.Code]
+}
+
+func (a *failingAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	code, prepares := a.code.Load(), r.Msg.GetPrepare() != nil
+	if code != nil && (*code == api.CodeDenied || !prepares) {
+		return nil, api.Errorf(*code, "no")
+	}
+	if !prepares {
+		pause.For(ctx, time.Second)
+	}
+	return connect.NewResponse(&apiv1.ReportMirrorResponse{Revision: reportRevision}), nil
+}
+
+// refusedService is a service for /p and its agent.
+type refusedService struct {
+	t          *testing.T
+	agent      failingAgent
+	store      *fake.Store
+	dir, state string
+	log        bytes.Buffer
+}
+
+func newRefusedService(t *testing.T) *refusedService {
+	return &refusedService{t: t, store: fake.NewStore(), dir: t.TempDir(), state: t.TempDir()}
+}
+
+// run lets a new process of the service run for a minute.
+func (s *refusedService) run(waves ...string) {
+	settings := &config.MirrorConfig{Prefix: "/p", Dir: s.dir, Mode: "pull", ChangeConfig: config.ChangeConfig{Waves: waves}}
+	one, err := New(settings, source.InAgent(s.store), Setup{StateDir: s.state, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Poll: time.Second})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	_ = one.Serve(ctx, &client.Client{Mirrors: &s.agent}) // it ends with ctx
+}
+
+func (s *refusedService) write(op crdtstore.Op) {
+	if _, err := s.store.Write(s.t.Context(), []crdtstore.Op{op}); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *refusedService) want(when, text string) {
+	s.t.Helper()
+	if got, _ := os.ReadFile(filepath.Join(s.dir, "a")); string(got) != text {
+		s.t.Errorf("%s, the file has %q, want %q", when, got, text)
+	}
+}
+
+func TestG14_NoErrorSwitchesTheWavesOfAServiceOff(t *testing.T) {
+	for _, code := range []api.Code{api.CodeDenied, api.CodeBadRequest, api.CodeNotFound, api.CodeNoPolicy} {
+		t.Run(string(code), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newRefusedService(t)
+				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("old")})
+				s.run("1", "all")
+				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("new")})
+				s.agent.code.Store(&code)
+				s.run("1", "all")
+				s.want("while reports fail", "old")
+				s.agent.code.Store(nil)
+				s.run("1", "all")
+				s.want("after its turn", "new")
+			})
+		})
+	}
+}
+
+func TestG14_OnlyWavesNeedTheRightToReport(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newRefusedService(t)
+		s.agent.code.Store(new(api.CodeDenied))
+		s.write(crdtstore.Op{Path: "/p/a", Value: []byte("first")})
+		s.run("1", "all")
+		s.want("with waves", "")
+		if !strings.Contains(s.log.String(), "the right `control`") {
+			t.Errorf("the log does not name the right:\n%s", &s.log)
+		}
+		s.run()
+		s.want("without waves", "first")
+	})
+}
+
+// A service of 0.9.0 sends such a report after any error. It would drop its waves or stand still after a refusal.
+func TestG14_ReportWithoutARevisionIsToldToWait(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), quiet())
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := s.report(t.Context(), report("/srv/files", "pull"))
+		if err != nil || answer.GetRevision() != reportRevision || turnOf(answer.GetTurn()).Take || turnOf(answer.GetTurnAside()).Take {
+			t.Errorf("the answer is {%v}: %v", answer, err)
+		}
+		if list := statusOf(s); len(list) > 0 {
+			t.Errorf("the report was taken: %v", list)
+		}
+	})
+}
+
+func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
+	onlyReports := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
+		return proto.Marshal(&apiv1.HostReport{Ready: true})
+	}
+	s := &Set{waves: &waves{waveNetwork: &waveNetwork{Options: Options{Ask: onlyReports}}}}
+	if uses, err := s.AskUses(t.Context(), record.PublicKey{1}, []string{"/p/a"}); !errors.Is(err, errUnanswered) {
+		t.Errorf("its uses are {%v}: %v", uses, err)
+	}
+}
+
+func TestConfirmationFailsIfAServiceDoesNotListWhatItHolds(t *testing.T) {
+	wake := make(chan struct{}, 1)
+	service := runningService{commandSlot: &commandSlot{wake: wake}}
+	go func() {
+		<-wake
+		service.finish(&apiv1.MirrorResult{Id: service.next().GetId()})
+	}()
+	if holds, err := service.holds(t.Context()); codeOf(err) != api.CodePrecondition {
+		t.Errorf("it holds {%v}: %v", holds, err)
+	}
+}
