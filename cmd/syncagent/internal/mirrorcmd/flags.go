@@ -25,6 +25,7 @@ type fileFlags struct {
 	stateDir string
 	service  string // empty: the command runs by itself
 	signOff  bool
+	yes      bool           // a service may lose one of its protections
 	cmd      *cobra.Command // that has the flags
 }
 
@@ -40,6 +41,7 @@ func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings any) {
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal, which records the written files (default: $XDG_STATE_HOME/syncagent)")
 	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror is ending permanently, so that --wait no longer expects it")
 	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "with --service, do not ask before the service loses a mode, an owner or a check")
 	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "conflict-copy", "drift")
 	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "strict-expiry")
 	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete")

@@ -38,8 +38,8 @@ func TestEveryFlagOfAMirrorHasAGroup(t *testing.T) {
 	t.Parallel()
 	root := mirrorProgram.Root()
 	for command, ungrouped := range map[string][]string{ // these choose what the command does, and come first in its help
-		"mirror": {"once", "dry-run", "service"},
-		"render": {"dry-run", "reveal", "follow", "from-config", "service"},
+		"mirror": {"once", "dry-run", "service", "yes"},
+		"render": {"dry-run", "reveal", "follow", "from-config", "service", "yes"},
 	} {
 		cmd, _, _ := root.Find([]string{command})
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {

@@ -56,6 +56,10 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 		return api.Errorf(api.CodePrecondition, "%s exists, and keeps %s equal to %s", s.Unit(), old.To, old.From).
 			WithHint("choose another name, or run this first: syncagent services remove %s", shell.Quote(s.Unit()))
 	}
+	before, _ := os.ReadFile(s.File()) // a new service has none
+	if err := confirmLosses(env, f, &s, unit.Variables(string(before)), unit.Variables(text)); err != nil {
+		return err
+	}
 	status, away := cli.Ask(cmd.Context(), env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 	if !exists || target.grows {
 		if err := target.check(cmd.Context(), env, &s, host, status.GetMirrors()); err != nil {
@@ -68,7 +72,6 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if _, err := systemd.Ctl(cmd.Context(), "--quiet", "enable", s.Unit()); err != nil {
 		return err
 	}
-	before, _ := os.ReadFile(s.File()) // a new service has none
 	// A command may hold a secret.
 	if err := userfile.Write(s.File(), []byte(text), 0o600); err != nil {
 		return err
@@ -115,7 +118,7 @@ func serviceText(s *unit.Service, cmd *cobra.Command) (text string, err error) {
 	var flags []unit.Variable
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		switch {
-		case !f.Changed || f.Name == "service" || f.Name == "follow" || f.Name == "reveal":
+		case !f.Changed || f.Name == "service" || f.Name == "follow" || f.Name == "reveal" || f.Name == "yes":
 		case f.Name == "once" || f.Name == "dry-run":
 			err = cli.Usagef("--%s and --service exclude each other", f.Name)
 		default:

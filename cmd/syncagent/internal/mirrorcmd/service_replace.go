@@ -1,8 +1,10 @@
 package mirrorcmd
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -11,8 +13,37 @@ import (
 	"syncagent/cmd/syncagent/internal/unit"
 )
 
-// protections are the flags without which files may become readable, go live untested, or never be loaded.
-var protections = []string{"file-mode", "mode", "owner", "group", "check", "probe", "rollback", "waves", "on-change", "triggers-dir"}
+// protections are the flags without which files may become readable or unreadable, be overwritten, or go live untested.
+var protections = []string{"file-mode", "mode", "owner", "group", "check", "probe"}
+
+// precautions are the flags without which a change may never be loaded, or a bad one may stay or spread.
+var precautions = []string{"rollback", "waves", "on-change", "triggers-dir"}
+
+const replacesAll = "--service replaces all settings: to keep one, run the command again with its flag"
+
+// confirmLosses fails if the new variables of a service lack one of its protections, unless the user agrees.
+func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, before, after map[string]string) error {
+	var lost []string
+	for _, name := range protections {
+		flag := f.cmd.Flags().Lookup(name)
+		if flag == nil { // a template has no direction
+			continue
+		}
+		variable := cli.VariableOf(f.cmd, flag)
+		old := before[variable]
+		if old != "" && old != flag.DefValue && after[variable] == "" {
+			lost = append(lost, settingText(flag, old))
+		}
+	}
+	if len(lost) == 0 || f.yes {
+		return nil
+	}
+	question := fmt.Sprintf("take %s away from %s", strings.Join(lost, ", "), s.Unit())
+	if !env.Stdin.IsTerminal() {
+		return cli.Usagef("will not %s without confirmation", question).WithHint("%s; to drop it, add -y", replacesAll)
+	}
+	return env.Confirm(false, question)
+}
 
 // noteReplaced prints how the variables of a service have changed. --service replaces all of them, which is easy to forget.
 func noteReplaced(env *cli.Env, cmd *cobra.Command, s *unit.Service, before, after map[string]string) {
@@ -33,7 +64,7 @@ func noteReplaced(env *cli.Env, cmd *cobra.Command, s *unit.Service, before, aft
 			env.Note("%s gets another --%s", s.Unit(), flag.Name)
 		case next != "":
 			env.Note("%s gets %s instead of %s", s.Unit(), settingText(flag, next), old)
-		case slices.Contains(protections, flag.Name):
+		case slices.Contains(precautions, flag.Name):
 			env.Warn("%s loses %s", s.Unit(), settingText(flag, old))
 			warned = true
 		default:
@@ -41,7 +72,7 @@ func noteReplaced(env *cli.Env, cmd *cobra.Command, s *unit.Service, before, aft
 		}
 	}
 	if warned {
-		env.Hint("--service replaces all settings: to keep one, run the command again with its flag")
+		env.Hint("%s", replacesAll)
 	}
 }
 

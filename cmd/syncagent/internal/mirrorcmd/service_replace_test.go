@@ -21,8 +21,8 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 		{"", "--file-mode 0640 --on-change secret3 --check secret2 --rollback", []string{
 			"gets --file-mode=0640 instead of 0600", "gets another --on-change", "gets --rollback", "loses --splay=1s",
 		}},
-		{"TOKEN=secret4\n SYNCAGENT_MIRROR_OWNER='shop'\n", "--quiet --on-change secret3 --rollback", []string{
-			"warning: loses --check", "warning: loses --file-mode=0640", "warning: loses --owner=shop",
+		{"TOKEN=secret4\n SYNCAGENT_MIRROR_OWNER='shop'\n", "-y --on-change secret3 --rollback", []string{
+			"loses --check", "loses --file-mode=0640", "loses --owner=shop", "loses the variable TOKEN",
 		}},
 		{"TOKEN=secret4\n", "", []string{"warning: loses --on-change", "warning: loses --rollback", "loses the variable TOKEN"}},
 	} {
@@ -40,6 +40,24 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 		}
 		if !slices.Equal(got, step.want) {
 			t.Errorf("%s: got %q, want %q\n%s", step.flags, got, step.want, says)
+		}
+	}
+}
+
+func TestServiceLosesNoProtectionWithoutYes(t *testing.T) {
+	fakeSystemd(t)
+	dir := t.TempDir()
+	for flag, protects := range map[string]bool{
+		"--file-mode=0600": true, "--mode=push": true, "--owner=0": true, "--group=0": true, "--check=secret": true, "--probe=secret": true,
+		"--mode=pull": false, "--on-change=secret": false, "--exclude=a": false,
+	} {
+		makeService(t, "web", "/a "+dir+" -y "+flag)
+		before, _ := os.ReadFile(unit.Files + "/mirror-web.env")
+		_, says := makeService(t, "web", "/a "+dir)
+		after, _ := os.ReadFile(unit.Files + "/mirror-web.env")
+		stays, asks := string(before) == string(after), strings.Contains(says, "add -y")
+		if stays != protects || asks != protects || strings.Contains(says, "secret") || strings.Contains(string(before), "YES") {
+			t.Errorf("without %s, the service stays: %v: %s", flag, stays, says)
 		}
 	}
 }
