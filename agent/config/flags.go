@@ -31,7 +31,7 @@ func flagsOf(of reflect.Value) map[string]string {
 	flags, e := map[string]string{}, entryOf(of)
 	for key, s := range e {
 		refused := e.meaningless(s) != "" && !s.toleratedFrom(fromFlags)
-		if s.tag.Get("flag") == "" || s.value.IsZero() || refused {
+		if s.tag.Get("flag") == "" || s.isImplied() || refused {
 			continue
 		}
 		if text := s.flagText(); text != "" {

@@ -30,10 +30,10 @@ type MirrorConfig struct {
 	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
-	// permissions of files whose value has no stored mode; default 0644
-	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"permission <MODE> of files whose value has no stored mode, such as 0644"`
-	// push and both: also store the modes of files
-	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
+	// mode of files whose value has none, and the limit for all others; default: 0644, and no limit
+	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"permission <MODE> of files whose value has none, and the limit for all others"`
+	// push and both: store the modes of files, such as the x bit; false: only private ones
+	PreserveMode bool `yaml:"preserve_mode" default:"true" flag:"with push and both: store the modes of files; if false, only private ones"`
 	// both: save an edit that loses a conflict as a separate file
 	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of an edit that loses a conflict"`
 	// default: the user and group that the agent runs as

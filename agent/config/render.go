@@ -55,7 +55,7 @@ func (c Config) Render() []byte {
 	return out.Bytes()
 }
 
-// yaml returns what stands behind the colon of a setting. Of mirrors and the like it has the settings that are not zero.
+// yaml returns what stands behind the colon of a setting. Of mirrors and the like it has the settings that cannot be left out.
 func (s setting) yaml() string {
 	if s.isText() || s.value.Len() == 0 {
 		return " " + s.text() + "\n"
@@ -64,7 +64,7 @@ func (s setting) yaml() string {
 	for i := range s.value.Len() {
 		lead, section := "  - ", ""
 		for _, of := range settings(s.value.Index(i), "") {
-			if of.value.IsZero() {
+			if of.isImplied() {
 				continue
 			}
 			key := of.key

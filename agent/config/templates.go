@@ -29,8 +29,8 @@ type TemplateConfig struct {
 	// default: {{
 	LeftDelim  string `yaml:"left_delimiter" example:"'<<'" flag:"<TEXT> that begins an action of the template"`
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" flag:"<TEXT> that ends an action"`
-	// default: unchanged, or 0644 for a new file; stricter if a value or the template has a stricter mode
-	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; stricter if a value or the template is)"`
+	// default: unchanged, or 0644 for a new file; private if a value is. A public mode is an error with a private value
+	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; private if a value is)"`
 	// drop expired values from lists on time, even during a network partition
 	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop expired values from lists on time, even during a network partition"`
 	// this setting and the following ones work as for mirrors

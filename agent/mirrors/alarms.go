@@ -19,7 +19,9 @@ var stateAlarms = map[mirror.State]string{
 }
 
 // faultCodes are the alarms that state.faults raises.
-var faultCodes = []string{alarmcode.MirrorUnchecked, alarmcode.MirrorCutOff, alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed}
+var faultCodes = []string{
+	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorCutOff, alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
+}
 
 // restartTime is how long a service may be away before that is an alarm.
 const restartTime = stall.Limit

@@ -221,6 +221,8 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 		r.Copies, err = one.copies(c.GetCopies())
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
+	case c.GetConfirm() && one.holdsOnlyModes(ctx):
+		r.Changes = int64(one.CloseFiles())
 	case c.GetConfirm():
 		r.Changes = int64(one.SkipWithoutRoom())
 		if r.GetChanges() > 0 { // that says nothing for a change which a check or another host has refused

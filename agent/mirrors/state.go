@@ -154,7 +154,7 @@ func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,
 // to other hosts and to support.
 func (one *Mirror) faults(status mirror.Status) map[string]string {
-	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.Services: status.Omitted}
+	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.MirrorTooOpen: status.TooOpen, alarmcode.Services: status.Omitted}
 	if !one.standsIn { // else it has not read the files
 		faults[alarmcode.TriggerFiles] = one.triggerErr
 	}

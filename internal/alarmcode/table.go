@@ -376,6 +376,13 @@ var (
 		Detail: "`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
 		Hint:   "run the check by hand; once the mirror runs a later release, the next change that passes the check ends the alarm",
 	})
+	MirrorTooOpen = define(Kind{
+		Code:  "mirror-too-open",
+		Means: "more users can read or write some files than `file_mode` or a private directory allows",
+		Detail: "Possible causes: 0.9.0 or earlier has written a file with a stored mode that is wider than `file_mode`; or a published value is " +
+			"public, and only a directory protects its file. The mirror keeps working",
+		Hint: "the message names the first file, how to close it, and how to keep it open; replace a secret that others may have read",
+	})
 	Services = define(Kind{
 		Code:  "services",
 		Means: "this host cannot confirm that it runs all services of its groups",

@@ -16,7 +16,7 @@ func Is(mode fs.FileMode) bool { return mode&0o004 == 0 }
 type Cause struct {
 	Value    string // a path of the store
 	File     string // of this host, which a template reads
-	Template string // a file of this host
+	Template string // a file of this host, or the path of a stored template
 }
 
 // String names the input that is most likely to be a secret.
@@ -56,8 +56,13 @@ func (c Change) remedy() string {
 	case c.Cause.File != "":
 		return fmt.Sprintf(open, shell.Quote(c.Cause.File), reopen)
 	case c.Cause.Template != "":
-		return fmt.Sprintf(open+". --file-mode %04o (file_mode) works too, but would also open private values that the template uses later",
-			shell.Quote(c.Cause.Template), reopen, c.From)
+		return fmt.Sprintf(open, shell.Quote(c.Cause.Template), reopen)
 	}
 	return "To open it again, run " + reopen
+}
+
+// Exposed returns the alarm about a published file whose value is public, although other users cannot enter its directory.
+func Exposed(file, dir string) string {
+	return fmt.Sprintf("every user of other hosts may read some published files, first %s, which only a private directory protects here. "+
+		"To make their values private, run `chmod -R o-rwx %[2]s`; if they may be public, run `chmod o+x %[2]s`", file, shell.Quote(dir))
 }

@@ -24,6 +24,8 @@ type board struct {
 	confirmed layout.Set           // paths whose removal somebody agreed to
 	edits     layout.Set           // local edits that stay; replaced, never changed
 	undos     layout.Set           // those of them whose undo somebody agreed to
+	wider     layout.Set           // files that stay wider than Options.FileMode; replaced, never changed
+	closing   layout.Set           // those of them that somebody agreed to narrow
 }
 
 func newBoard(o *Options) *board {
@@ -136,6 +138,34 @@ func (b *board) confirmUndos() int {
 	defer b.mu.Unlock()
 	b.undos = maps.Clone(b.edits)
 	return len(b.undos)
+}
+
+// postWider names the files that stay wider than Options.FileMode after a pass. An agreement to narrow one ends with it.
+func (b *board) postWider(files layout.Set) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.wider = files
+	maps.DeleteFunc(b.closing, func(path string, _ bool) bool { return !files[path] })
+}
+
+func (b *board) widerFiles() layout.Set {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.wider
+}
+
+// confirmClosing agrees to narrow these files, and returns their number.
+func (b *board) confirmClosing() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closing = maps.Clone(b.wider)
+	return len(b.closing)
+}
+
+func (b *board) filesToClose() layout.Set {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.closing)
 }
 
 func (b *board) mayUndo(path string) bool {

@@ -9,8 +9,8 @@
 //     before a trigger is notified.
 //   - Nothing outside the root is touched, and no symbolic link below it is followed. A privileged mirror halts at a link
 //     above it by which another user could lead it elsewhere; see package safepath.
-//   - A file that was there keeps its owner, group and mode, unless the value or the options set them. At the first run in ModeBoth
-//     it is no edit: it is set aside if the source has another content, or a delete.
+//   - A file that was there keeps its owner, group and mode, unless the value or the options set them; plan.Kept.ModeFor decides
+//     the mode. At the first run in ModeBoth it is no edit: it is set aside if the source has another content, or a delete.
 //   - Otherwise only files that the mirror wrote are removed; without a journal none are. If the root is gone or is a foreign
 //     directory, the mirror halts, unless it pulls and has nothing to lose there. Too many removals at once are held.
 //   - All files of one write are in place before a trigger runs for them. A trigger runs for every change that lasts,
@@ -104,6 +104,7 @@
 //	directory    step.Directory; composition is step.Composer            step.go
 //	delayer      has a change wait for large values on their way         incoming*.go
 //	checker      has the check judge a change                            checker*.go
+//	widerFiles   files of earlier releases that exceed file_mode         earlier_modes.go
 //	editGuard    decides which local edits stay                          edits.go
 //	keeper       saves the files of others before they are replaced      replaced.go
 //	staleWriters replaced files that are open; it outlasts the session   place_writers.go

@@ -48,7 +48,7 @@ func (r rewrites) frequent(now time.Time) (paths []string) {
 // localEdit says what has happened to the mirror's file on this host; empty: nothing.
 func localEdit(i plan.Item) string {
 	switch {
-	case !isOwn(i), i.Base.Left != nil:
+	case !isOwn(i), i.Base.Left != nil, i.Closes:
 		return ""
 	case i.Edited():
 		return "content"

@@ -115,7 +115,8 @@ func TestPrivateFileGivesNoGroupTheRightToWrite(t *testing.T) {
 		"a stored mode":        {mode: ModePush, stored: 0o660, want: 0o660},
 		"the path has the bit": {mode: ModePush, stored: 0o664, want: 0o660},
 		"file_mode has it":     {mode: ModePush, setting: 0o664, stored: 0o644, want: 0o660},
-		"preserve_mode":        {mode: ModePush, preserve: true, want: 0o660},
+		"preserve_mode":        {mode: ModePush, preserve: true, want: 0o640},
+		"and a stricter path":  {mode: ModePush, preserve: true, stored: 0o600, want: 0o600},
 		"both":                 {mode: ModeBoth, want: 0o660},
 	} {
 		b := pushBench(t, c.mode)
@@ -132,4 +133,97 @@ func TestPrivateFileGivesNoGroupTheRightToWrite(t *testing.T) {
 			t.Errorf("%s: mode %04o after %d writes, want %04o after one", name, got, writes, c.want)
 		}
 	}
+}
+
+// withMode writes a file, whatever the umask.
+func (b *bench) withMode(rel, text string, mode fs.FileMode) {
+	b.t.Helper()
+	b.write(rel, text)
+	must(b.t, os.Chmod(b.path(rel), mode))
+}
+
+func (b *bench) expectMode(when, rel string, want fs.FileMode) {
+	b.t.Helper()
+	info, err := os.Stat(b.path(rel))
+	must(b.t, err)
+	if info.Mode() != want {
+		b.t.Errorf("%s: %s has mode %04o, want %04o", when, rel, info.Mode(), want)
+	}
+}
+
+func TestScriptIsPublishedWithItsXBit(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModePush)
+	b.opt.PreserveMode = true
+	b.src.write(putMode("/p/private", "0", 0o600))
+	for name, mode := range map[string]fs.FileMode{"script": 0o755, "umask": 0o775, "odd": 0o774, "private": 0o755, "page": 0o644} {
+		b.withMode(name, "1", mode)
+	}
+	b.push()
+	must(t, os.Chmod(b.path("page"), 0o666))
+	b.push()
+	b.expectStored("new", map[string]uint16{"script": 0o755, "umask": 0o755, "odd": 0o754, "private": 0o700, "page": 0})
+}
+
+func TestFileModeLimitsStoredModes(t *testing.T) {
+	t.Parallel()
+	for _, opt := range []Options{{}, {Swap: SwapDirectory}, {Mode: ModeBoth, PreserveMode: true}} {
+		b := pushBench(t, opt.Mode)
+		b.opt.Swap, b.opt.PreserveMode, b.opt.FileMode = opt.Swap, opt.PreserveMode, 0o640
+		b.src.write(putMode("/p/password", "1", 0o444), putMode("/p/script", "1", 0o755), putMode("/p/key", "1", 0o600))
+		before := len(b.src.log)
+		b.push()
+		b.push()
+		for name, want := range map[string]fs.FileMode{"password": 0o440, "script": 0o750, "key": 0o600} {
+			b.expectMode("at first", name, want)
+		}
+		if len(b.src.log) != before {
+			t.Errorf("%+v: the limit was published", opt)
+		}
+	}
+}
+
+func TestTakeoverOpensNoPrivateFile(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		stored        uint16
+		setting, want fs.FileMode
+	}{
+		"no mode":            {want: 0o640},
+		"an imported script": {stored: 0o755, want: 0o750},
+		"a read-only value":  {stored: 0o444, want: 0o440},
+		"a private value":    {stored: 0o600, want: 0o600},
+		"a named mode":       {stored: 0o644, want: 0o644},
+		"file_mode":          {stored: 0o755, setting: 0o644, want: 0o755},
+	} {
+		for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+			b := newBench(t)
+			b.opt.FileMode, b.opt.Swap = c.setting, swap
+			b.withMode("file", "old", 0o640)
+			b.withMode("../target", "old", 0o640)
+			must(t, os.Symlink("../target", b.path("link")))
+			for _, text := range []string{"1", "2"} {
+				b.src.write(putMode("/p/file", text, c.stored), putMode("/p/link", text, c.stored))
+				b.mustOnce()
+				b.mustOnce()
+				b.expectMode(name, "file", c.want)
+				b.expectMode(name, "link", c.want)
+			}
+		}
+	}
+}
+
+func TestChmodToTheStoredModeOpensAFileThatWasTakenOver(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.withMode("script", "old", 0o700)
+	b.src.write(putMode("/p/script", "1", 0o755))
+	b.mustOnce()
+	must(t, os.Chmod(b.path("script"), 0o755))
+	b.mustOnce()
+	b.src.write(putMode("/p/script", "2", 0o755))
+	b.mustOnce()
+	must(t, os.Remove(b.path("script")))
+	b.mustOnce()
+	b.expectMode("after chmod", "script", 0o755)
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/filemode"
 	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/plan"
 )
 
 // walSuffix ends the name of the log that SQLite keeps beside an open database.
@@ -17,24 +17,25 @@ const walSuffix = "-wal"
 // hazards finds files that are published although that may do harm. A nil one finds none.
 type hazards struct {
 	site
-	shelters  map[string]string     // what shelterOf has returned in this pass
-	sheltered map[string]layout.Set // by their directory, the files that other users can read on other hosts but not here
-	databases layout.Set            // files that have had a log beside them since the last full pass
+	databases layout.Set // files that have had a log beside them since the last full pass
 
-	privateValues layout.Set // public files whose values are private; see push_private.go
+	// See push_private.go.
+	closed        map[string]filemode.Closed // by directory, as of this pass
+	exposed       layout.Set                 // files that other users can read on other hosts, but not here
+	privateValues layout.Set                 // public files whose values are private
 }
 
 func newHazards(at site) *hazards {
-	return &hazards{site: at, shelters: map[string]string{}, sheltered: map[string]layout.Set{}, databases: layout.Set{}, privateValues: layout.Set{}}
+	return &hazards{site: at, databases: layout.Set{}, closed: map[string]filemode.Closed{}, exposed: layout.Set{}, privateValues: layout.Set{}}
 }
 
 func (h *hazards) beginPass() {
 	if h == nil {
 		return
 	}
-	clear(h.shelters)
+	clear(h.closed)
 	if h.todo.isFull() {
-		clear(h.sheltered)
+		clear(h.exposed)
 		clear(h.databases)
 		clear(h.privateValues)
 	}
@@ -48,54 +49,12 @@ func (h *hazards) noteName(path string) {
 	}
 }
 
-// noteFile takes an item that has been examined.
-func (h *hazards) noteFile(i *plan.Item) {
-	if h == nil {
-		return
-	}
-	h.noteMode(i)
-	dir := layout.Parent(i.Path)
-	if !i.Ignored && i.IsPublic() && h.shelterOf(dir) != "" {
-		if h.sheltered[dir] == nil {
-			h.sheltered[dir] = layout.Set{}
-		}
-		h.sheltered[dir][i.Path] = true
-		return
-	}
-	delete(h.sheltered[dir], i.Path)
-	if len(h.sheltered[dir]) == 0 {
-		delete(h.sheltered, dir)
-	}
-}
-
-// shelterOf returns the nearest directory, from this one up to the root, that other users cannot enter; empty: there is none.
-func (h *hazards) shelterOf(dir string) string {
-	shelter, known := h.shelters[dir]
-	if known {
-		return shelter
-	}
-	info, err := h.disk.Lstat(filepath.Join(h.o.Dir, dir))
-	switch {
-	case err == nil && info.Mode()&0o001 == 0:
-		shelter = dir
-	case dir != ".":
-		shelter = h.shelterOf(layout.Parent(dir))
-	}
-	h.shelters[dir] = shelter
-	return shelter
-}
-
 // notes names the first of each kind. They have no counts, because each new text is logged.
 func (h *hazards) notes() (notes []string) {
 	if h == nil {
 		return nil
 	}
 	notes = h.privateNotes()
-	if len(h.sheltered) > 0 {
-		first := slices.Min(slices.Collect(maps.Keys(h.sheltered)))
-		notes = append(notes, fmt.Sprintf("only a private directory protects some files, first in %s: its mode is not published, so every user of "+
-			"other hosts may read them; chmod o-r the files, or set file_mode on all hosts", filepath.Join(h.o.Dir, first)))
-	}
 	for _, database := range slices.Sorted(maps.Keys(h.databases)) {
 		if h.isFile(database) && h.isFile(database+walSuffix) {
 			return append(notes, fmt.Sprintf("%s seems to be a live SQLite database, whose copies can be damaged or lose commits: "+

@@ -45,18 +45,85 @@ func (b *bench) notesOfPush() string {
 	return strings.Join(m.Status().Notes, "\n")
 }
 
-func TestFilesInAPrivateDirectoryAreNoted(t *testing.T) {
-	t.Parallel()
-	for _, private := range []string{".", "tokens"} {
-		b := pushBench(t, ModeBoth)
-		b.write("tokens/api/key", "secret")
-		must(t, os.Chmod(b.path(private), 0o750), os.Chmod(b.path("tokens/api/key"), 0o644))
-		b.push()
-		m := b.run()
-		eventually(t, "a note", func() bool { return strings.Contains(strings.Join(m.Status().Notes, ""), "tokens/api") })
-		must(t, os.Chmod(b.path("tokens/api/key"), 0o640))
-		eventually(t, "no note", func() bool { return len(m.Status().Notes) == 0 })
+// expectStored requires the modes of some values.
+func (b *bench) expectStored(when string, want map[string]uint16) {
+	b.t.Helper()
+	for name, mode := range want {
+		if got := b.src.files["/p/"+name].Mode; got != mode {
+			b.t.Errorf("%s, %s: %s is stored with mode %04o, want %04o", b.opt.Mode, when, name, got, mode)
+		}
 	}
+}
+
+func TestNewValueIsAsPrivateAsItsDirectory(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []Mode{ModePush, ModeBoth} {
+		for dir, want := range map[string]map[string]uint16{
+			".":      {"page": 0o640, "tokens/api/key": 0o640, "tokens/run": 0o750, "tokens/own/key": 0o600},
+			"tokens": {"page": 0, "tokens/api/key": 0o640, "tokens/run": 0o750, "tokens/own/key": 0o600},
+		} {
+			b := pushBench(t, mode)
+			b.opt.PreserveMode = true
+			for _, text := range []string{"new", "edited"} {
+				for name := range want {
+					b.withMode(name, text, 0o644)
+				}
+				b.withMode("tokens/run", text, 0o755)
+				must(t, os.Chmod(b.path(dir), 0o750), os.Chmod(b.path("tokens/own"), 0o700))
+				b.push()
+				b.expectStored(text+" below "+dir, want)
+			}
+			before := len(b.src.log)
+			if notes := b.notesOfPush(); notes != "" || len(b.src.log) != before {
+				t.Errorf("%s, %s: %d more changes, and the notes %q", mode, dir, len(b.src.log)-before, notes)
+			}
+		}
+	}
+}
+
+func TestPublishedValueStaysPublicWithAnAlarm(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []Mode{ModePush, ModeBoth} {
+		b := pushBench(t, mode)
+		b.withMode("tokens/api/key", "1", 0o644)
+		b.push()
+		must(t, os.Chmod(b.path("tokens"), 0o700))
+		b.withMode("tokens/api/key", "edited", 0o644)
+		b.push()
+		b.expectStored("after an edit", map[string]uint16{"tokens/api/key": 0})
+		m := b.run()
+		eventually(t, "an alarm", func() bool { return strings.Contains(m.Status().TooOpen, "chmod o+x "+b.path("tokens")+"`") })
+		must(t, os.Chmod(b.path("tokens/api/key"), 0o640))
+		eventually(t, "no alarm", func() bool { return m.Status().TooOpen == "" && m.Status().State == StateOK })
+		b.src.mu.Lock()
+		b.expectStored("after chmod", map[string]uint16{"tokens/api/key": 0o600})
+		b.src.mu.Unlock()
+	}
+}
+
+func TestPulledFileInAPrivateDirectoryRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.src.write(put("/p/page", "1"))
+	b.push()
+	must(t, os.Chmod(b.dir, 0o700))
+	if notes := b.notesOfPush(); notes != "" {
+		t.Error(notes)
+	}
+}
+
+func TestLostJournalClosesNoValue(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModePush)
+	b.opt.PreserveMode = true
+	b.src.write(put("/p/same", "1"), put("/p/other", "placeholder"))
+	b.withMode("same", "1", 0o644)
+	b.withMode("other", "secret", 0o644)
+	must(t, os.Chmod(b.dir, 0o700))
+	if notes := b.notesOfPush(); !strings.Contains(notes, b.path("same")) {
+		t.Errorf("the notes are %q", notes)
+	}
+	b.expectStored("at the first run", map[string]uint16{"same": 0, "other": 0o600})
 }
 
 func TestLiveDatabaseIsNoted(t *testing.T) {

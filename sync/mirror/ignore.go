@@ -31,6 +31,9 @@ func (s *session) examine(i *plan.Item) error {
 		return nil
 	}
 	err := s.dir.observe(i)
+	if err == nil {
+		s.widerFiles.spare(i)
+	}
 	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
 	if !i.Unchanged() && s.isRendered(i.Path) {
 		i.Ignored = true

@@ -123,6 +123,7 @@ type Status struct {
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
 	Unchecked   string    // why an earlier release has put the present files in place without their check; empty: it has not
+	TooOpen     string    // which files or values more users can read than the settings or directories allow, and the remedies; it is among Notes
 	Omitted     string    // why the command has left out a part of its work, although it succeeded; only a caller can know and set that
 	Stopped     []string  // the paths of the values with a TTL that this mirror has refused or holds back, sorted; nobody changes it
 	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits
@@ -161,6 +162,15 @@ func (m *Mirror) Confirm() int {
 // UndoEdits agrees to undo the local edits that stay at this moment because of the check; Run does so soon. It returns their number.
 func (m *Mirror) UndoEdits() int {
 	n := m.board.confirmUndos()
+	if n > 0 {
+		pause.Wake(m.wake)
+	}
+	return n
+}
+
+// CloseFiles agrees to narrow the files that an earlier release has made wider than Options.FileMode; Run does so soon. It returns their number.
+func (m *Mirror) CloseFiles() int {
+	n := m.board.confirmClosing()
 	if n > 0 {
 		pause.Wake(m.wake)
 	}

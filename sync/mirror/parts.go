@@ -87,7 +87,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 		s.hazards = newHazards(at)
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
-		s.publisher.conflicts = s.conflicts
+		s.publisher.conflicts, s.publisher.hazards = s.conflicts, s.hazards
 	}
 
 	// The stepper calls the applier, whose parts ask it about the step that is under way.
@@ -104,6 +104,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	checks.lockCheck = s.lockCheck
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
+	s.widerFiles = &widerFiles{site: at, board: m.board, found: layout.Set{}}
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings, staging: &staging{}}

@@ -234,10 +234,10 @@ func TestCompositionKeepsTheModeOfTheFileInPlace(t *testing.T) {
 	t.Parallel()
 	b := newPartBench(t, Options{File: "site.conf"})
 	b.write("site.conf", "old")
-	must(t, os.Chmod(b.path("site.conf"), 0o660))
-	c := composition{b.at, oneFile{file: File{Mode: 0o644, KeepsMode: true}}}
+	must(t, os.Chmod(b.path("site.conf"), 0o755))
+	c := composition{b.at, oneFile{file: File{Mode: 0o770, KeepsMode: true}}}
 	wanted, ok, err := c.Compose(t.Context(), Values{})
-	if !ok || err != nil || wanted.Mode != 0o640 {
-		t.Errorf("mode %o, made: %v, %v; want 640, which both the file and the limit allow", wanted.Mode, ok, err)
+	if !ok || err != nil || wanted.Mode != 0o750 {
+		t.Errorf("mode %o, made: %v, %v; want 750, which both the file and the limit allow", wanted.Mode, ok, err)
 	}
 }

@@ -271,7 +271,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	}
 	next := pl.inheritedAttrs(i)
 	i.Base.Kept = next.kept
-	i.Desired.Mode = next.kept.ModeFor(i.Desired)
+	i.Desired.Mode = next.modeFor(i.Desired)
 	temp := layout.TempBeside(at)
 	f, b, err := pl.dir.top.Stage(temp, i.Desired, r)
 	if err != nil {
@@ -291,7 +291,8 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 		temp = at
 	}
 	b.Version, b.Expires, b.MadeOf = i.Desired.Version, i.Desired.Expires, i.Desired.MadeOf
-	if pl.o.publishes() || i.Desired.Mode&0o004 == 0 {
+	limited := i.Desired.SourceMode != 0 && i.Desired.Mode != fs.FileMode(i.Desired.SourceMode) && !i.Desired.KeepsMode
+	if pl.o.publishes() || i.Desired.Mode&0o004 == 0 || limited {
 		b.Mode = i.Desired.Mode
 	}
 	if pl.inPlace(i, b, onTrial) {

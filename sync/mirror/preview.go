@@ -90,7 +90,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool,
 		if err := s.adoptFiles(&found, first); err != nil {
 			return nil, nil, err
 		}
-		if err := errors.Join(j.Append(found), s.generations.openLive()); err != nil {
+		if err := errors.Join(j.Append(found), s.generations.openLive(), s.adoptEarlierModes(forPreview)); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -153,6 +153,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		}
 	}
 	for _, i := range slices.Concat(p.Push, p.Conflict) {
+		i.Published = i.Published || agreed[i.Path]
 		switch {
 		case agreed[i.Path] && !i.ModeChanged(s.o.PreserveMode):
 		case !i.HasDesired || i.HasBase && !i.RemoteChange() || s.o.Mode == ModePush || i.LocalWins():
@@ -194,7 +195,7 @@ func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, 
 	next := s.inheritedAttrs(i)
 	if !next.old.Valid {
 		if info, err := s.dir.top.Lstat(next.at); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			return []string{fmt.Sprintf("a symbolic link becomes a file with mode %04o", next.kept.ModeFor(i.Desired))}, false
+			return []string{fmt.Sprintf("a symbolic link becomes a file with mode %04o", next.modeFor(i.Desired))}, false
 		}
 		return nil, false
 	}
@@ -207,7 +208,7 @@ func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, 
 		changes = append(changes, "same content")
 	}
 	old := next.old
-	if mode := next.kept.ModeFor(i.Desired); mode != old.Mode|old.Special {
+	if mode := next.modeFor(i.Desired); mode != old.Mode|old.Special {
 		changes = append(changes, fmt.Sprintf("mode %04o to %04o", old.Mode|old.Special, mode))
 	}
 	next.kept.Owned = next.kept.Owns(i.Desired)
@@ -220,7 +221,7 @@ func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, 
 // storedModeChange describes what a put does to the mode of a value that exists, and so to the files of other hosts.
 func (s *session) storedModeChange(i plan.Item) []string {
 	mode := i.NewMode(s.o.PreserveMode, s.o.fileMode())
-	if !i.HasDesired || mode == 0 || mode == i.Desired.SourceMode {
+	if !i.HasDesired || mode == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("the value gets the mode %04o", mode)}

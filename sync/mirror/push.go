@@ -33,6 +33,7 @@ type publisher struct {
 	tooLarge map[string]refusedFile // by path; it outlasts the session
 
 	conflicts *conflicts
+	hazards   *hazards
 }
 
 // edit is a local change on its way into the source.
@@ -69,6 +70,7 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 	}
 	for _, i := range slices.Concat(p.Push, p.Delete) {
 		same := adopted[i.Path]
+		i.Published = i.Published || same
 		e, ok, err := pub.edit(i, same)
 		if err != nil {
 			return err
@@ -173,7 +175,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	if original, ok := pub.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
-			e.Mode = uint16(narrowed(i.OnDisk.Mode, original.Mode))
+			e.Mode = i.Closed.Limit(uint16(narrowed(i.OnDisk.Mode, original.Mode)))
 		}
 	}
 	if soon := time.Now().Add(time.Second); !e.Expires.IsZero() && e.Expires.Before(soon) {
@@ -181,6 +183,8 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	if pub.o.Mode == ModeBoth {
 		e.base.Kept = pub.keptOf(i, e.Mode)
+	} else if i.Shelter() != 0 { // a host that may only write has no other record of it
+		e.base.Kept.Mode = fs.FileMode(e.Mode)
 	}
 	return e, true, nil
 }
@@ -332,6 +336,7 @@ func (pub *publisher) markInSync(batch []edit) error {
 			pub.desired.Put(e.Path, pub.o.desiredOf(f), func(string) {})
 		}
 		pub.todo.done(e.item.Path)
+		pub.hazards.notePublished(e)
 		pub.feedback.published(e.item.Path, e.base.Version)
 	}
 	return nil
@@ -351,7 +356,9 @@ func (pub *publisher) resolve(ctx context.Context, p *plan.Plan) error {
 	for _, i := range p.Conflict {
 		c := pub.clashOf(i, i.Desired.Version, conflict.EditToEdit, !i.LocalWins())
 		if same[i.Path] || i.LocalWins() {
-			p.Push = append(p.Push, plan.Item{Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy})
+			p.Push = append(p.Push, plan.Item{
+				Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy, Closed: i.Closed, Published: i.Published,
+			})
 			if !same[i.Path] {
 				found = append(found, c)
 			}

@@ -7,24 +7,72 @@ import (
 	"path/filepath"
 	"slices"
 
+	"syncagent/internal/filemode"
 	"syncagent/internal/private"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// Programs such as tar give a file a private mode until it is complete. If it is published in between, its value stays private: the
-// mirror cannot tell the later chmod from an editor that exposes a key. Only this host sees the difference, so it gets the note.
+// A new value is as private as its file really is, below the directories from the root on. But a file and its value can come to differ:
+//   - A public value stays public if its directory is closed, because other hosts may serve it. That is an alarm.
+//   - A private value stays private if its file is rewritten with a public mode: an editor may have exposed a key. That is a note.
 
-// noteMode remembers whether an item has a public file and a private value.
-func (h *hazards) noteMode(i *plan.Item) {
-	isOpenHere := i.OnDisk.Kind == plan.Regular && !private.Is(i.OnDisk.Mode) && !i.OnDisk.Forced.Valid
-	if isOpenHere && !i.IsPublic() && !i.Ignored {
+// noteFile takes an item that has been examined. It sets Closed and Published, and remembers whether file and value differ.
+func (h *hazards) noteFile(i *plan.Item) {
+	if h == nil {
+		return
+	}
+	delete(h.exposed, i.Path)
+	delete(h.privateValues, i.Path)
+	if i.Ignored || i.OnDisk.Kind != plan.Regular {
+		return
+	}
+	i.Closed = h.closedAt(layout.Parent(i.Path))
+	i.Published = isOwn(*i) && (i.HasDesired || i.Absence == plan.Withdrawn)
+	if i.IsExposed() {
+		h.exposed[i.Path] = true
+	}
+	isOpenHere := !private.Is(i.OnDisk.Mode) && !i.Closed.Private() && !i.OnDisk.Forced.Valid
+	if isOpenHere && !i.IsPublic() {
 		h.privateValues[i.Path] = true
-	} else {
-		delete(h.privateValues, i.Path)
 	}
 }
 
-// privateNotes returns the note about these files. The pass may have changed the mode of the file or of the value since noteMode.
+// notePublished takes an edit that the source has now.
+func (h *hazards) notePublished(e edit) {
+	if !e.Delete && e.item.Published && e.item.IsExposed() && !filemode.Private(e.Mode) {
+		h.exposed[e.item.Path] = true
+	}
+}
+
+// closedAt returns who cannot enter a directory, or one above it up to the root.
+func (h *hazards) closedAt(dir string) filemode.Closed {
+	closed, known := h.closed[dir]
+	if known {
+		return closed
+	}
+	if dir != "." {
+		closed = h.closedAt(layout.Parent(dir))
+	}
+	closed = closed.Enter(h.dir.files().DirAccess(dir))
+	h.closed[dir] = closed
+	return closed
+}
+
+// describeExposed returns the alarm about the exposed files; empty if there are none.
+func (h *hazards) describeExposed() string {
+	if h == nil || len(h.exposed) == 0 {
+		return ""
+	}
+	first := slices.Min(slices.Collect(maps.Keys(h.exposed)))
+	shelter := layout.Parent(first)
+	for shelter != "." && h.closedAt(layout.Parent(shelter)).Private() {
+		shelter = layout.Parent(shelter)
+	}
+	return private.Exposed(filepath.Join(h.o.Dir, first), filepath.Join(h.o.Dir, shelter))
+}
+
+// privateNotes returns the note about these files. The pass may have changed the mode of the file or of the value since noteFile.
 func (h *hazards) privateNotes() []string {
 	if private.Is(h.o.fileMode()) { // a choice
 		return nil

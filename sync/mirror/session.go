@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +60,7 @@ type session struct {
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
 	edits       *editGuard
+	widerFiles  *widerFiles
 	refill      *refillGuard
 	keeper      *keeper
 	placer      *placer
@@ -128,6 +128,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	for _, next := range []func() error{
 		s.leaveOtherForm,
 		func() error { return s.finishInterrupted(ctx) },
+		func() error { return s.adoptEarlierModes(use) },
 		func() error { return s.refill.begin(ctx) },
 	} {
 		if err == nil {
@@ -206,10 +207,15 @@ func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.o.d
 
 // desiredOf returns what is desired of a file that the source has.
 func (o *Options) desiredOf(f File) plan.Desired {
-	return plan.Desired{
-		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, o.fileMode()), SourceMode: f.Mode, Expires: f.Expires,
-		Unchosen: f.Mode == 0 && o.FileMode == 0, KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
+	d := plan.Desired{
+		Version: f.Version, SourceMode: f.Mode & uint16(fs.ModePerm), Setting: uint16(o.FileMode), Expires: f.Expires,
+		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
 	}
+	if o.Mode == ModePush && f.Mode != 0 { // no file is written, so there is nothing to limit
+		d.Setting = 0
+	}
+	d.Mode = plan.Kept{}.ModeFor(d, 0)
+	return d
 }
 
 // markAll marks everything that is wanted or ours.
@@ -280,6 +286,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	s.before = max(s.series.filesBefore(), s.j.FileCount())
 	s.stepper.BeginPass(confirmed)
 	s.edits.beginPass()
+	s.widerFiles.beginPass()
 	s.generations.adoptEdits()
 	for more := true; more; {
 		if err := s.delayer.beforePlan(ctx); err != nil {
@@ -306,6 +313,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		}
 	}
 	s.edits.endPass(s.refill.endPass())
+	s.widerFiles.endPass()
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}

@@ -199,7 +199,8 @@ func (s *session) report(void string) {
 	if onlyWaits && !s.stepper.IsStopped() {
 		mainCause = cmp.Or(mainCause, cause.Turn)
 	}
-	files, notes := s.j.FileCount(), s.notes()
+	tooOpen := slices.DeleteFunc([]string{s.widerFiles.describe(), s.hazards.describeExposed()}, func(text string) bool { return text == "" })
+	files, notes := s.j.FileCount(), append(s.notes(), tooOpen...)
 	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)
 	if now.FillHeld == "" && delay != step.BriefDelay {
@@ -209,7 +210,7 @@ func (s *session) report(void string) {
 		if why != "" && why != st.LastError {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
-		st.Cause, st.Stopped = mainCause, stopped
+		st.Cause, st.Stopped, st.TooOpen = mainCause, stopped, strings.Join(tooOpen, "; ")
 		st.KeepsVoid, st.Failure = keepsVoid, s.denial.err
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
@@ -310,7 +311,7 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
 	if o := s.o; o.Group != "" && o.Group != o.Owner && o.fileMode()&0o040 != 0 && len(s.desired.NoGroup) > 0 {
-		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because a stored mode wins over file_mode: "+
+		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because file_mode never widens a stored mode: "+
 			"always write them with mode 0640, or render them by a template that has file_mode",
 			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
 	}

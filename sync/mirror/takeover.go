@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,9 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 
+	"syncagent/internal/private"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // Each version is a new file, but applications depend on the owner, group and mode of the old one. The mirror records them when it
@@ -34,19 +38,63 @@ func (at *site) inheritedAttrs(i plan.Item) succession {
 	}
 	s.old, s.info = at.dir.top.Predecessor(s.at, at.makersOfRoot)
 	switch {
+	case !s.old.Valid && (s.first || at.o.keepsEdits()):
+		s.kept = at.keptOfLink(i.Desired, s.at, s.kept)
 	case !s.old.Valid:
 	case s.first && stillLost(s.kept, s.old): // a rollback has put a copy in place of the file
 	case s.first:
-		s.kept = at.keptAtFirst(i, s.old)
+		s.kept = at.keptAtFirst(i, s.found(i.Desired))
 	default:
-		s.kept = at.keptLater(i, s.old)
+		s.kept = at.keptLater(i, s.found(i.Desired))
 	}
 	return s
 }
 
+// found returns the old file. For a template it has only the rights that the mask of its access control list lets through.
+func (s *succession) found(d plan.Desired) plan.Predecessor {
+	old := s.old
+	if old.Valid && d.KeepsMode {
+		old.Mode &= s.info.Mode()
+	}
+	return old
+}
+
+// modeFor returns the mode of the next version.
+func (s *succession) modeFor(d plan.Desired) fs.FileMode {
+	return s.kept.ModeFor(d, plan.Kept{}.WithModeOf(s.found(d)).Mode)
+}
+
+// keptOfLink returns what is kept of a symbolic link to a private file, and otherwise k. Anybody can link to any file, so the target's owner
+// and group count only for a link of a trusted user.
+func (at *site) keptOfLink(d plan.Desired, path string, k plan.Kept) plan.Kept {
+	link, err := at.dir.top.Lstat(path)
+	if err != nil || at.dir.top.LinkTarget(path) == "" {
+		return k
+	}
+	kept := plan.Kept{Mode: 0o600}
+	target, err := os.Stat(filepath.Join(at.o.Dir, path))
+	switch {
+	case errors.Is(err, fs.ErrPermission): // not even this process may look at it
+	case err != nil || !target.Mode().IsRegular() || !private.Is(target.Mode()):
+		return k
+	case at.dir.top.Trusts(tree.AttrsOf(link).UID):
+		owner := tree.AttrsOf(target)
+		kept = plan.Kept{Mode: cmp.Or(owner.Mode, kept.Mode), Owned: true, UID: owner.UID, GID: owner.GID, Doubted: !at.dir.top.Trusts(owner.UID)}
+	}
+	if !keepsMode(d, kept.Mode) {
+		kept.Mode = 0
+	}
+	return kept
+}
+
+// keepsMode reports whether the mode of a file that is taken over has a say in the mode of a version.
+func keepsMode(d plan.Desired, old fs.FileMode) bool {
+	return d.Unchosen() || d.KeepsMode || (d.YieldsToFile() && private.Is(old))
+}
+
 // keptAtFirst returns what is kept of a file that the mirror takes over. That is nothing if a new file would be the same.
 func (at *site) keptAtFirst(i plan.Item, old plan.Predecessor) (k plan.Kept) {
-	if i.Desired.Unchosen || i.Desired.KeepsMode {
+	if keepsMode(i.Desired, old.Mode) {
 		k = k.WithModeOf(old)
 	}
 	usualMode := k.Mode == 0 || old.Mode == plan.DefaultMode
@@ -60,13 +108,12 @@ func (at *site) keptAtFirst(i plan.Item, old plan.Predecessor) (k plan.Kept) {
 // the mirror would not undo it.
 func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 	k := i.Base.Kept
-	chmodStays := at.o.publishes() && i.Desired.Unchosen && old.Mode != i.Base.Mode
-	followsMode := k.Mode != 0 && (chmodStays || i.Desired.KeepsMode)
-	if followsMode || i.Desired.KeepsMode && old.Makers == plan.AnyUser {
+	closedByHand := i.Desired.KeepsMode && i.ChosenPrivate(old.Mode)
+	if closedByHand || at.followsMode(i, old) {
 		k = k.WithModeOf(old)
 	}
 	counts := i.OnDisk.SameAsBase || at.o.keepsEdits() || at.o.renders()
-	if !counts || stillLost(k, old) || old.Usual && !k.Owned {
+	if !counts || stillLost(k, old) || (old.Usual && !k.Owned && !closedByHand) {
 		return k
 	}
 	next := k.WithOwnerOf(old)
@@ -78,6 +125,22 @@ func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 		next.Doubted = true // not even the owner of the directory gets a secret by replacing its file
 	}
 	return next
+}
+
+// followsMode reports whether the present mode of the mirror's own file replaces the kept one.
+func (at *site) followsMode(i plan.Item, old plan.Predecessor) bool {
+	d := i.Desired
+	switch {
+	case d.KeepsMode && old.Makers == plan.AnyUser:
+		return true
+	case i.Base.Kept.Mode == 0:
+		return false
+	case d.KeepsMode:
+		return !private.Is(old.Mode) && !d.Private()
+	case d.Unchosen():
+		return at.o.publishes() && old.Mode != i.Base.Mode
+	}
+	return d.YieldsToFile() && old.Mode == fs.FileMode(d.SourceMode)
 }
 
 // stillLost reports whether a file belongs to this process only because that could not give it the kept owner.

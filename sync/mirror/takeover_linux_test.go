@@ -366,3 +366,44 @@ func TestRunUnderAnInheritedNameIsAFirstRun(t *testing.T) {
 	b.push()
 	b.expect(map[string]string{"a": "production"})
 }
+
+func TestLinkToAPrivateFileLendsItsGroupOnlyIfTrusted(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for linkOwner, want := range map[int]string{0: "0:8 0640", 7: "0:0 0600"} {
+		b := newBench(t)
+		b.existing("target", "old", 0, 8, 0o640)
+		must(t, os.Symlink("target", b.path("link")), os.Lchown(b.path("link"), linkOwner, 0))
+		b.src.write(put("/p/link", "1"))
+		b.mustOnce()
+		b.expectAttrs("after the takeover", "link", want)
+	}
+}
+
+func TestTemplateKeepsOnlyAPrivateModeThatSomebodyChose(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	for name, c := range map[string]struct {
+		owner     int
+		dir, file fs.FileMode
+		want      string
+	}{
+		"of a package":       {0, 0o755, 0o640, "0:8 0640"},
+		"closed by the text": {0, 0o755, 0o644, "0:8 0600"},
+		"of a stranger":      {7, 0o777, 0o640, "0:0 0600"},
+		"of a member":        {7, 0o770, 0o640, "0:0 0600"},
+	} {
+		b := newBench(t)
+		b.opt.File = "conf"
+		b.existing("conf", "old", c.owner, 8, c.file)
+		must(t, os.Chown(b.dir, 0, 8), os.Chmod(b.dir, c.dir))
+		for n, limit := range []uint16{0o770, 0o770, 0o700, 0o700} {
+			b.render("/p/conf", fmt.Sprint(n), limit)
+			b.mustOnce()
+		}
+		b.expectAttrs(name, "conf", c.want)
+		must(t, os.Chmod(b.path("conf"), 0o644))
+		b.mustOnce()
+		b.expectAttrs(name+", after chmod 644", "conf", c.want)
+	}
+}

@@ -37,7 +37,7 @@ func (r *run) confd() template.FuncMap {
 		return pad(spaces, s)
 	}
 	maps.Copy(functions, template.FuncMap{
-		"exists": func(key string) (bool, error) { _, there, err := r.exactly(key); return there, err },
+		"exists": func(key string) (bool, error) { return r.exists(key, r.exactly) },
 		"get":    r.confdGet,
 		"gets":   r.gets,
 		"getv":   r.getv,

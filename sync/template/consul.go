@@ -28,7 +28,7 @@ func (r *run) consul() template.FuncMap {
 	}
 	maps.Copy(functions, template.FuncMap{
 		"key":          r.key,
-		"keyExists":    func(key string) (bool, error) { _, there, err := r.get(key); return there, err },
+		"keyExists":    func(key string) (bool, error) { return r.exists(key, r.get) },
 		"keyExistsGet": r.keyExistsGet,
 		"keyOrDefault": r.keyOrDefault,
 		"ls":           func(key string) ([]*Pair, error) { return r.pairs(key, false, false) },

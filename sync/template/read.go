@@ -51,6 +51,14 @@ func (r *run) get(key string) (Value, bool, error) {
 	return v, true, r.take(v)
 }
 
+// exists is get for a function that shows nothing of the value, and so cannot expose a private one.
+func (r *run) exists(key string, get func(string) (Value, bool, error)) (bool, error) {
+	exposed := r.used.privateValue
+	_, there, err := get(key)
+	r.used.privateValue = exposed
+	return there, err
+}
+
 // need reads a value without which there is nothing to render.
 func (r *run) need(key string) (Value, error) {
 	v, there, err := r.get(key)
@@ -142,6 +150,7 @@ type Used struct {
 	templates [sha256.Size]byte // see addTemplate
 
 	privateValue, privateFile string // the last private ones whose content was read, other than templates; empty: none
+	privateTemplate           string // the path of a stored template that is private
 
 	unfinished string // a template among the files that was open for writing; empty: none
 	unsettled  bool   // another one of them was, and had just changed

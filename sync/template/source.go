@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -52,7 +53,7 @@ type Options struct {
 	From   string
 	Stored bool
 	// Mode is the mode of the file. 0: that of the file that is there, else 0644, less what the modes of the used values and of the
-	// template do not allow.
+	// template do not allow; a private mode that somebody has given the file stays. See also ErrMode.
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
@@ -285,6 +286,12 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	}
 	if source.writing {
 		result.Used.unfinished = s.o.From
+	}
+	if s.o.Stored && filemode.Private(v.Mode) {
+		result.Used.privateTemplate = s.o.From
+	}
+	if err == nil {
+		err = s.checkMode(&result.Used)
 	}
 	if name := result.Used.unfinished; name != "" && !s.o.Once {
 		err = fmt.Errorf("a program has the template %s open for writing: the file stays as it is until that is done", name)

@@ -377,8 +377,12 @@ func TestSourceMode(t *testing.T) {
 		{0o640, 0o644, 0o644, 0, 0o640},
 		{0o755, 0o644, 0o644, 0, 0o755},
 		{0o664, 0o640, 0o644, 0, 0o660},
-		{0o666, 0, 0o640, 0, 0o660},
-		{0o600, 0o600, 0o600, 0o444, 0o444},
+		{0o666, 0o640, 0o640, 0, 0o660},
+		{0o640, 0o600, 0o644, 0, 0o640},
+		{0o640, 0, 0o600, 0, 0o640},
+		{0o640, 0o600, 0o644, 0o600, 0o600},
+		{0o600, 0o600, 0o600, 0o440, 0o440},
+		{0o600, 0, 0o600, 0o444, 0o444},
 	} {
 		for _, stored := range []bool{false, true} {
 			dir := t.TempDir()
@@ -394,7 +398,9 @@ func TestSourceMode(t *testing.T) {
 			if tc.is != 0 {
 				err = errors.Join(err, os.WriteFile(o.Path, []byte("old"), 0o600), os.Chmod(o.Path, fs.FileMode(tc.is)))
 			}
-			m, failed := mirror.New(NewSource(store, o), mirror.Options{Prefix: dir, Dir: dir, File: "app.conf", StateDir: t.TempDir()})
+			m, failed := mirror.New(NewSource(store, o), mirror.Options{
+				Prefix: dir, Dir: dir, File: "app.conf", StateDir: t.TempDir(), FileMode: fs.FileMode(tc.set),
+			})
 			if err := errors.Join(err, failed); err != nil {
 				t.Fatal(err)
 			}
@@ -418,6 +424,36 @@ func TestSourceMode(t *testing.T) {
 					t.Errorf("after chmod 600: %v, %v", info, err)
 				}
 			}
+		}
+	}
+}
+
+func TestTemplateFailsIfNoModeIsRight(t *testing.T) {
+	secret := source(t, "secret")
+	for name, c := range map[string]struct {
+		text          string
+		template, set uint16
+		remedy        string // empty: it renders
+	}{
+		"its own mode":         {"text", 0o640, 0, "--file-mode 0600"},
+		"a private value":      {`{{ key "a" }}`, 0o644, 0o644, "--mode default"},
+		"a private file":       {`{{ file "` + secret + `" }}`, 0o644, 0o644, "chmod a+r " + secret},
+		"a test for the value": {`{{ keyExists "a" }}`, 0o644, 0o644, ""},
+		"a chosen mode":        {"text", 0o640, 0o600, ""},
+	} {
+		o := Options{Path: source(t, "old"), From: source(t, c.text), Mode: c.set, Once: true}
+		if err := errors.Join(os.Chmod(o.Path, 0o644), os.Chmod(o.From, fs.FileMode(c.template)), os.Chmod(secret, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		store := newFakeStore()
+		store.write("/a", "1")
+		store.now["/a"] = Value{Path: "/a", Text: "1", Mode: 0o600}
+		_, err := NewSource(store, o).Render(t.Context())
+		if c.remedy == "" && err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if c.remedy != "" && (!errors.Is(err, ErrMode) || !strings.Contains(err.Error(), c.remedy)) {
+			t.Errorf("%s: %v, want the remedy %q", name, err, c.remedy)
 		}
 	}
 }

@@ -684,6 +684,8 @@ const (
 	MirrorHold_KIND_TEMPLATE MirrorHold_Kind = 9
 	// A change or a command that waits for a restart lock. all_hosts does not end it.
 	MirrorHold_KIND_LOCK MirrorHold_Kind = 10
+	// Files that an earlier release has made wider than file_mode. It is listed only alone, and granted only on this host.
+	MirrorHold_KIND_TOO_OPEN MirrorHold_Kind = 11
 )
 
 // Enum value maps for MirrorHold_Kind.
@@ -700,6 +702,7 @@ var (
 		8:  "KIND_EXPIRED",
 		9:  "KIND_TEMPLATE",
 		10: "KIND_LOCK",
+		11: "KIND_TOO_OPEN",
 	}
 	MirrorHold_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -713,6 +716,7 @@ var (
 		"KIND_EXPIRED":     8,
 		"KIND_TEMPLATE":    9,
 		"KIND_LOCK":        10,
+		"KIND_TOO_OPEN":    11,
 	}
 )
 
@@ -14144,13 +14148,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\x12\x10\n" +
 	"\x03ask\x18\x03 \x01(\bR\x03ask\x12\x10\n" +
-	"\x03yes\x18\x04 \x01(\bR\x03yes\"\xd9\x02\n" +
+	"\x03yes\x18\x04 \x01(\bR\x03yes\"\xec\x02\n" +
 	"\n" +
 	"MirrorHold\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.MirrorHold.KindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x1b\n" +
-	"\tonly_lock\x18x \x01(\bR\bonlyLock\"\xce\x01\n" +
+	"\tonly_lock\x18x \x01(\bR\bonlyLock\"\xe1\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_REMOVALS\x10\x01\x12\x10\n" +
@@ -14164,7 +14168,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fKIND_EXPIRED\x10\b\x12\x11\n" +
 	"\rKIND_TEMPLATE\x10\t\x12\r\n" +
 	"\tKIND_LOCK\x10\n" +
-	"\"\x95\x02\n" +
+	"\x12\x11\n" +
+	"\rKIND_TOO_OPEN\x10\v\"\x95\x02\n" +
 	"\x15ConfirmMirrorResponse\x12\x1a\n" +
 	"\bremovals\x18\x01 \x01(\x03R\bremovals\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +

@@ -114,10 +114,10 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	return keepDirectory(ctx, env, args[0], args[1], f)
 }
 
-// Push writes all changes in dir to the store until ctx ends, as `syncagent mirror --mode push --preserve-mode` does.
+// Push writes all changes in dir to the store until ctx ends, as `syncagent mirror --mode push` does.
 func Push(ctx context.Context, env *cli.Env, prefix, dir string, include, exclude []string) error {
 	f := newMirrorOptions()
-	f.settings.Mode, f.settings.PreserveMode = string(mirror.ModePush), true
+	f.settings.Mode = string(mirror.ModePush)
 	f.settings.Include, f.settings.Exclude = include, exclude
 	f.literal = true
 	return keepDirectory(ctx, env, prefix, dir, f)

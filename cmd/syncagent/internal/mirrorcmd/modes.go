@@ -2,11 +2,13 @@ package mirrorcmd
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
@@ -34,8 +36,7 @@ func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, 
 	}
 	switch chosen := fs.FileMode(f.settings.FileMode); {
 	case f.settings.Mode == string(mirror.ModePush), env.Quiet: // cron would mail it at every run
-	case chosen != 0 && private.Is(chosen):
-		notices = append(notices, openToAll(env, &f.settings))
+	case chosen != 0 && private.Is(chosen): // a choice
 	case f.dryRun || f.service != "": // any other run logs it
 		notices = append(notices, closedToAll(env, m.Mirror.Status()))
 	}
@@ -60,22 +61,9 @@ func closedToGroup(env *cli.Env, settings *config.MirrorConfig) modeNotice {
 		if stored&groupReads != 0 {
 			return false
 		}
-		env.Warn("the group %s cannot read %s: its stored mode %04o takes precedence over --file-mode", settings.Group, e.GetPath(), stored)
+		env.Warn("the group %s cannot read %s: its stored mode %04o is stricter than --file-mode", settings.Group, e.GetPath(), stored)
 		env.Hint("put {{ key %q }} into a file TEMPLATE, and run: syncagent render TEMPLATE FILE --service NAME --group %s --file-mode %s",
 			e.GetPath(), shell.Quote(settings.Group), shell.Quote(settings.FileMode.String()))
-		return true
-	}
-}
-
-func openToAll(env *cli.Env, settings *config.MirrorConfig) modeNotice {
-	return func(e *apiv1.Entry, stored fs.FileMode) bool {
-		if private.Is(stored) {
-			return false
-		}
-		env.Warn("every user can read the file of %s: its stored mode %04o takes precedence over --file-mode", e.GetPath(), stored)
-		closed := fs.FileMode(settings.FileMode)
-		closed |= stored & 0o111 & (closed >> 2) // a program stays executable for those who can read it
-		env.Hint("to make it private, put it again with --mode %04o; `syncagent ls -l` shows the modes of the others", closed)
 		return true
 	}
 }
@@ -118,16 +106,17 @@ func noteClosedByTemplate(env *cli.Env, t *config.TemplateConfig, source *templa
 	return true
 }
 
-// noteClosedByService is noteClosedByTemplate for the file of a service that is about to start.
-func noteClosedByService(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) {
-	if _, isPublic := publicMode(file); !isPublic || t.FileMode != 0 {
-		return
-	}
+// checkServiceMode refuses a service whose file cannot get a right mode, and is noteClosedByTemplate for any other.
+func checkServiceMode(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) error {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
 	source := mirrors.TemplateSource(t, file, store, "")
 	_, allowed, err := source.RenderWithMode(ctx)
+	if errors.Is(err, template.ErrMode) {
+		return api.Errorf(api.CodePrecondition, "%w", err)
+	}
 	if err == nil { // else the service says why, and has the note in its status once it renders
 		noteClosedByTemplate(env, t, source, fs.FileMode(allowed))
 	}
+	return nil
 }

@@ -159,6 +159,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	}
 	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run", "reveal")
 	f.template.ChangeConfig = config.ChangeConfig{Timeout: config.Duration(trigger.DefaultTimeout)} // ignored flags cannot be wrong
+	f.template.FileMode = 0
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
 	if err == nil {
 		err = newHostName(ctx, store.Client, &f.fileFlags).template(t, &store)
@@ -225,7 +226,9 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		warnOfVariables(ctx, env, m.Template(), f.service)
 	}
 	if f.service != "" {
-		noteClosedByService(ctx, env, t, store, m.Template().Path())
+		if err := checkServiceMode(ctx, env, t, store, m.Template().Path()); err != nil {
+			return err
+		}
 		if !selfpath.In(file) { // else the service keeps it, and follows the name
 			file = m.Template().Path()
 		}
@@ -330,6 +333,9 @@ func renderFailure(err error, f renderOptions) error {
 	if missing, ok := errors.AsType[*template.MissingError](err); ok {
 		return api.Errorf(api.CodeNotFound, "%w", err).
 			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", shell.Quote(missing.Paths[0]), fallback)
+	}
+	if errors.Is(err, template.ErrMode) {
+		return api.Errorf(api.CodePrecondition, "%w", err)
 	}
 	if api.ErrorOf(err).Code != api.CodeInternal || errors.Is(err, context.Canceled) {
 		return err

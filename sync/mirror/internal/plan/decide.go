@@ -161,6 +161,8 @@ func decidePush(i Item, restore bool, preserve bool) action {
 func decideBoth(i Item, preserve bool) action {
 	local, remote := i.localChange(preserve), i.RemoteChange()
 	switch {
+	case !local && i.Closes:
+		return write
 	case !local && !remote: // a mode that was set on this host stays
 		return nothing
 	case !local && i.HasDesired:

@@ -11,8 +11,8 @@ import (
 // stricter reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
 func stricter(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
 
-// chmodded reports whether only the mode of a file has changed since it was last equal to the source.
-func (i *Item) chmodded() bool {
+// Chmodded reports whether only the mode of a file has changed since it was last equal to the source.
+func (i *Item) Chmodded() bool {
 	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
 }
 
@@ -53,34 +53,61 @@ func (i *Item) HasWideMask() bool {
 // wouldBeExposed reports whether other hosts would let everybody read a private file. A file that has only got its mode from this
 // mirror's settings is no reason for a write.
 func (i *Item) wouldBeExposed() bool {
-	changed := !i.HasDesired || !i.OnDisk.SameAsBase || i.chmodded()
+	changed := !i.HasDesired || !i.OnDisk.SameAsBase || i.Chmodded()
 	return changed && i.OnDisk.Mode&othersRead == 0 && !i.storedPrivate()
 }
 
 // groupWrites is the permission bit for which cron, sshd and others ignore a file.
 const groupWrites = 0o020
 
-// offeredMode returns the mode of the file as other hosts would get it.
-func (i *Item) offeredMode() fs.FileMode {
-	private := i.OnDisk.Mode&othersRead == 0
-	if private && i.NoGroupWrite && i.Desired.SourceMode&groupWrites == 0 {
-		return i.OnDisk.Mode &^ groupWrites
-	}
-	return i.OnDisk.Mode
-}
-
 // NewMode returns the mode to publish with the file. 0 means that the path keeps its mode, or gets the usual mode if it is new. With
 // preserve, any mode that a user chose is published. Otherwise only a private or stricter mode is: a key must not become readable on other hosts.
 func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
-	old := i.Desired.Mode
+	mode := i.modeOfFile(preserve, usual)
+	closed := i.Shelter()
+	if filemode.Private(mode) && !i.storedPrivate() { // the value is being closed anyway
+		closed = i.Closed
+	}
+	mode = closed.Limit(cmp.Or(mode, i.Desired.SourceMode))
+	if mode == i.Desired.SourceMode {
+		return 0
+	}
+	return mode
+}
+
+// Shelter returns the classes of users that the directories of the file keep out of its value. Other hosts may rely on the access that a
+// published value has, so those who can read that are not among them.
+func (i *Item) Shelter() filemode.Closed {
+	if !i.Published {
+		return i.Closed
+	}
+	stored := fs.FileMode(i.Desired.SourceMode)
+	if !i.HasDesired { // the host may only write the path
+		stored = cmp.Or(i.Base.Kept.Mode, i.Base.Mode)
+	}
+	return i.Closed &^ filemode.Closed(classesThatRead(cmp.Or(stored, DefaultMode)))
+}
+
+// classesThatRead returns all permission bits of the classes that may read a file.
+func classesThatRead(mode fs.FileMode) fs.FileMode { return ((mode & 0o444) >> 2) * 0o7 }
+
+// IsExposed reports whether other users can read a file on other hosts, although its directories keep them out on this one.
+func (i *Item) IsExposed() bool {
+	editedHere := !IsTimeOf(i.Base.Version, i.OnDisk.ModTime)
+	return i.Closed.Private() && !i.Shelter().Private() && i.IsPublic() && editedHere
+}
+
+// modeOfFile is NewMode without regard to the directories.
+func (i *Item) modeOfFile(preserve bool, usual fs.FileMode) uint16 {
+	old, stored := i.Desired.Mode, fs.FileMode(i.Desired.SourceMode)
 	if !i.HasDesired {
 		old = usual
-	} else if i.Desired.Unchosen && !i.OnDisk.SameAsBase {
+	} else if i.Desired.Unchosen() && !i.OnDisk.SameAsBase {
 		old = DefaultMode // other hosts do not have the mode that this one keeps, and the edit may be a secret
 	}
 	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
-	chosen := i.chmodded() && !i.OnDisk.EditTime().After(time.UnixMilli(i.Base.Version.HLC.Milli()))
-	mode := i.offeredMode()
+	chosen := i.Chmodded() && !i.OnDisk.EditTime().After(time.UnixMilli(i.Base.Version.HLC.Milli()))
+	mode := i.offered(i.OnDisk.Mode)
 	switch {
 	case i.OnDisk.Forced.Valid:
 		return 0
@@ -90,13 +117,27 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 		return 0
 	case preserve && chosen, !preserve && stricter(mode, old):
 		return uint16(mode)
-	case preserve:
-		return filemode.Of(mode, i.Desired.SourceMode)
+	case !preserve:
+		return 0
 	}
-	return 0
+	mode = i.offered(fs.FileMode(filemode.Of(i.OnDisk.Mode, i.Desired.SourceMode)))
+	if i.storedPrivate() { // only a chmod opens it
+		mode = Within(mode, stored|0o700)
+	}
+	return uint16(mode)
 }
 
-// ModeChanged reports whether the path would get another mode from a file whose content it has.
+// offered returns a mode of the file as other hosts would get it.
+func (i *Item) offered(mode fs.FileMode) fs.FileMode {
+	if i.NoGroupWrite && i.Desired.SourceMode&groupWrites == 0 {
+		return mode &^ (groupWrites | 0o002)
+	}
+	return mode
+}
+
+// ModeChanged reports whether the path would get another mode from a file whose content it has. A file that is as the mirror last saw it
+// changes no value, whatever the settings.
 func (i *Item) ModeChanged(preserve bool) bool {
-	return (preserve || i.chmodded()) && i.NewMode(preserve, 0) != 0
+	isNew := preserve && !i.HasBase
+	return (isNew || i.Chmodded()) && i.NewMode(preserve, 0) != 0
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 // WriteID returns the write of the source that the item belongs to; zero if unknown.
@@ -26,14 +27,17 @@ func (i *Item) GoesAlone() bool {
 // Desired describes the value that the source shows at a path.
 type Desired struct {
 	Version    record.Version
-	Mode       fs.FileMode // permission bits for the file: SourceMode, or else the mirror's default
+	Mode       fs.FileMode // permission bits for the file, by Kept.ModeFor; those of a new file until the disk has been looked at
 	SourceMode uint16      // permission bits of the value; 0: it has none
+	Setting    uint16      // the mirror's file_mode; 0: it has none
 	Expires    time.Time   // zero: never
-	Unchosen   bool        // neither the value nor the mirror sets a mode, so Kept decides
-	KeepsMode  bool        // Mode is only a limit: a file that exists keeps its mode within it
+	KeepsMode  bool        // SourceMode is only a limit, as for the text of a template
 	MadeOf     string      // the values in the text of a template
 	Fault      string      // why that is not the text of the present template
 }
+
+// Unchosen reports whether neither the value nor the mirror sets a mode, so that Kept decides.
+func (d *Desired) Unchosen() bool { return d.SourceMode == 0 && d.Setting == 0 }
 
 // Attrs are the permission bits, owner and group of a file. The zero value stands for none.
 type Attrs struct {
@@ -61,7 +65,7 @@ type Base struct {
 	Version record.Version // zero: see Adopted
 	Hash    Hash
 	Size    int64
-	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls and the file is public
+	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls and the file is as public as its value
 	Expires time.Time   // of the value; zero: never
 	MadeOf  string      // as in Desired
 	Held    bool        // the removal waits for a confirmation
@@ -129,7 +133,13 @@ type Item struct {
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
-	NoGroupWrite     bool           // a private file does not add its group's write bit to the mode of the value
+	Closes           bool           // an operator agreed to narrow the mode that an earlier release gave the file
+	NoGroupWrite     bool           // the file does not add its group's write bit to the mode of the value
+
+	// Closed is who cannot enter the directories from the root down to the file. Only a mirror that publishes sets it.
+	Closed filemode.Closed
+	// Published says that the value has had the content of this file, or an earlier one. Then Closed takes no access away from it.
+	Published bool
 }
 
 // WasThere reports whether the file is still as it was before the mirror's first run.

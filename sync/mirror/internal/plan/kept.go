@@ -1,12 +1,10 @@
 package plan
 
 import (
-	"cmp"
 	"io/fs"
-)
 
-// DefaultMode is that of a new file whose mode nobody chose.
-const DefaultMode = 0o644
+	"syncagent/internal/filemode"
+)
 
 // Kept is what the versions of a file take over from a file that somebody else made, or gave another owner. The value and the settings
 // of the mirror come first. With the zero value, each version is like a new file.
@@ -41,7 +39,7 @@ type Predecessor struct {
 
 // Private reports whether the value or the mirror keeps other users from reading the file.
 func (d *Desired) Private() bool {
-	return !d.Unchosen && cmp.Or(fs.FileMode(d.SourceMode), d.Mode)&0o004 == 0
+	return filemode.Private(d.SourceMode) || filemode.Private(d.Setting)
 }
 
 // WithOwnerOf returns k with the owner and group of a file, as far as they can be trusted.
@@ -73,15 +71,4 @@ func (k Kept) LosesAccess(now Attrs) bool {
 	ownerLoses := now.UID != k.UID && k.UID != 0 && owner&^(group&others) != 0
 	groupLoses := now.GID != k.GID && group != others
 	return ownerLoses || groupLoses
-}
-
-// ModeFor returns the mode of the file of a version.
-func (k Kept) ModeFor(d Desired) fs.FileMode {
-	switch {
-	case d.Unchosen:
-		return cmp.Or(k.Mode, DefaultMode)
-	case d.KeepsMode && k.Mode != 0:
-		return k.Mode & fs.FileMode(d.SourceMode)
-	}
-	return d.Mode
 }

@@ -169,7 +169,7 @@ func (t *Tree) IsPlainDir(dir string) bool {
 	if owner < 0 {
 		owner = os.Geteuid()
 	}
-	return info.Mode().Perm() == DirMode && int(attrsOf(info).UID) == owner && fsys.InheritanceOf(d) == inherited
+	return info.Mode().Perm() == DirMode && int(AttrsOf(info).UID) == owner && fsys.InheritanceOf(d) == inherited
 }
 
 // MakeDirs makes a directory and its parents. The staging directories are private to this user.

@@ -17,7 +17,7 @@ func (t *Tree) Predecessor(path string, aboveRoot func() plan.Makers) (plan.Pred
 	if err != nil || !info.Mode().IsRegular() {
 		return plan.Predecessor{}, nil
 	}
-	old := plan.Predecessor{Attrs: attrsOf(info), Special: fs.FileMode(info.Sys().(*syscall.Stat_t).Mode) & 0o7000}
+	old := plan.Predecessor{Attrs: AttrsOf(info), Special: fs.FileMode(info.Sys().(*syscall.Stat_t).Mode) & 0o7000}
 	old.Mode = t.permissions(path, info)
 	old.Usual = t.HasOwner(old.UID, old.GID, plan.Kept{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())})
 	if !t.Trusts(old.UID) {
@@ -44,7 +44,7 @@ func (t *Tree) makers(dir string, uid uint32, aboveRoot func() plan.Makers) plan
 	if err != nil {
 		return plan.AnyUser
 	}
-	owner, found := attrsOf(info).UID, plan.Trusted
+	owner, found := AttrsOf(info).UID, plan.Trusted
 	switch {
 	case owner == uid:
 	case info.Mode()&0o002 != 0:
@@ -73,7 +73,7 @@ func (t *Tree) GiveOwner(f fsys.File, k plan.Kept) (given bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	has := attrsOf(info)
+	has := AttrsOf(info)
 	if t.HasOwner(has.UID, has.GID, k) {
 		return true, nil
 	}
@@ -88,7 +88,7 @@ func (t *Tree) GiveOwner(f fsys.File, k plan.Kept) (given bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	has = attrsOf(info)
+	has = AttrsOf(info)
 	return t.HasOwner(has.UID, has.GID, k), nil
 }
 
@@ -116,7 +116,7 @@ func (t *Tree) NextOwner(dir string, k plan.Kept) (uid, gid uint32) {
 func (t *Tree) InheritedGroup(dir string) uint32 {
 	if d, err := t.Open(dir); err == nil {
 		if info, err := d.Stat(); err == nil && info.Mode()&fs.ModeSetgid != 0 {
-			return attrsOf(info).GID
+			return AttrsOf(info).GID
 		}
 	}
 	return uint32(os.Getegid())

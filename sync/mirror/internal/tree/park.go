@@ -54,7 +54,7 @@ func (t *Tree) settingsOf(dir string) (dirSettings, error) {
 	if err != nil {
 		return dirSettings{}, err
 	}
-	owner := attrsOf(info)
+	owner := AttrsOf(info)
 	return dirSettings{mode: fsys.DirModeOf(info), uid: owner.UID, gid: owner.GID, extras: fsys.ExtrasOf(d)}, nil
 }
 

@@ -92,7 +92,7 @@ func (t *Tree) Rewrite(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	was := attrsOf(info)
+	was := AttrsOf(info)
 	given, err := t.GiveOwner(staged, plan.Kept{Owned: true, UID: was.UID, GID: was.GID})
 	if err == nil && !given && mode&0o004 == 0 { // the readers of the old file would be locked out
 		err = fmt.Errorf("keep the owner %d and group %d of the file: %w", was.UID, was.GID, fs.ErrPermission)

@@ -61,7 +61,7 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 		return err
 	}
 	_, err = io.Copy(f, from)
-	was := attrsOf(info)
+	was := AttrsOf(info)
 	sameGroup := f.Chown(int(was.UID), int(was.GID)) == nil || f.Chown(-1, int(was.GID)) == nil
 	if err == nil && (sameGroup || was.Mode&0o004 != 0) {
 		err = f.Chmod(info.Mode().Perm())

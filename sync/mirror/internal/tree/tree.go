@@ -172,16 +172,10 @@ func (t *Tree) OpenFile(path string) (fsys.File, error) {
 	return d.Open(layout.Name(path), readFlags, 0)
 }
 
-// Observe sets i.OnDisk from the entry at the path. With KeepsMode or Unchosen it also resolves i.Desired.Mode.
+// Observe sets i.OnDisk from the entry at the path. It also sets i.Desired.Mode for that entry.
 func (t *Tree) Observe(i *plan.Item) error {
 	i.OnDisk = plan.OnDisk{}
-	if i.Desired.Unchosen {
-		i.Desired.Mode = i.Base.Kept.ModeFor(i.Desired)
-	}
-	limit := i.Desired.Mode
-	if i.Desired.KeepsMode {
-		i.Desired.Mode &= FileMode
-	}
+	i.Desired.Mode = i.ModeAsFound(0)
 	info, err := t.Lstat(i.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrFileInWay):
@@ -195,14 +189,16 @@ func (t *Tree) Observe(i *plan.Item) error {
 		i.OnDisk.Kind = plan.Other
 		return nil
 	}
+	has := info.Mode().Perm()
 	if i.Desired.KeepsMode {
-		i.Desired.Mode = t.permissions(i.Path, info) & limit
+		has &= t.permissions(i.Path, info)
 	}
+	i.Desired.Mode = i.ModeAsFound(has)
 	i.OnDisk = plan.OnDisk{
 		Kind: plan.Regular, Size: info.Size(), AttrsOK: t.hasAttrs(i.Path, info, i.Desired.Mode), Mode: info.Mode().Perm(),
 		ModTime: info.ModTime(), Fingerprint: FingerprintOf(info),
 	}
-	if !i.OnDisk.AttrsOK && i.HasBase && i.Base.Forced == attrsOf(info) {
+	if !i.OnDisk.AttrsOK && i.HasBase && i.Base.Forced == AttrsOf(info) {
 		i.OnDisk.AttrsOK, i.OnDisk.Forced = true, i.Base.Forced
 	}
 	if i.HasBase && i.Base.Size == info.Size() {
@@ -217,7 +213,8 @@ func (t *Tree) Observe(i *plan.Item) error {
 	return err
 }
 
-func attrsOf(info fs.FileInfo) plan.Attrs {
+// AttrsOf returns the mode, owner and group of a file.
+func AttrsOf(info fs.FileInfo) plan.Attrs {
 	st := info.Sys().(*syscall.Stat_t)
 	return plan.Attrs{Valid: true, Mode: info.Mode().Perm(), UID: st.Uid, GID: st.Gid}
 }
@@ -228,7 +225,7 @@ func (t *Tree) Forced(temp string, mode fs.FileMode) (plan.Attrs, error) {
 	if err != nil || t.hasAttrs(temp, info, mode) {
 		return plan.Attrs{}, err
 	}
-	return attrsOf(info), nil
+	return AttrsOf(info), nil
 }
 
 // hasAttrs reports whether a file has the wanted mode, and the mirror's owner and group.
@@ -254,6 +251,19 @@ func (t *Tree) permissions(path string, info fs.FileInfo) fs.FileMode {
 		return behind
 	}
 	return info.Mode().Perm()
+}
+
+// DirAccess returns what a directory allows its owner, its group and others; nothing if it cannot be looked at.
+func (t *Tree) DirAccess(dir string) fs.FileMode {
+	d, err := t.Open(dir)
+	if err != nil {
+		return 0
+	}
+	info, err := d.Stat()
+	if err != nil {
+		return 0
+	}
+	return info.Mode().Perm() & t.permissions(layout.Join(dir, "."), info)
 }
 
 // same reports whether the file's content has this hash. It reads the file only if that may have changed since the last time.

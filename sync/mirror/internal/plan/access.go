@@ -1,0 +1,61 @@
+package plan
+
+import (
+	"cmp"
+	"io/fs"
+
+	"syncagent/internal/filemode"
+)
+
+// DefaultMode is that of a new file whose mode nobody chose.
+const DefaultMode = filemode.Default
+
+// ModeFor decides the mode of the file of a version. Has is the mode of the file that is there, or 0 if there is none.
+// Access never widens on the way from the value to the file, and it narrows only where somebody has asked for that.
+func (k Kept) ModeFor(d Desired, has fs.FileMode) fs.FileMode {
+	stored, setting := fs.FileMode(d.SourceMode), fs.FileMode(d.Setting)
+	switch {
+	case d.KeepsMode && k.sheltersText(d, has):
+		return k.Mode
+	case d.KeepsMode:
+		return cmp.Or(has, k.Mode, DefaultMode) & stored
+	case stored == 0:
+		return cmp.Or(setting, k.Mode, DefaultMode)
+	case setting != 0:
+		return Within(stored, setting)
+	case isPrivate(k.Mode) && d.YieldsToFile() && has != stored: // a chmod to the stored mode opens the file for good
+		return Within(stored, k.Mode)
+	}
+	return stored
+}
+
+// Within returns a mode without the bits that a limit lacks. A program stays executable for those who may read it.
+func Within(mode, limit fs.FileMode) fs.FileMode { return mode & (limit | (limit&0o444)>>2) }
+
+// isPrivate reports whether a mode is known, and keeps other users from reading.
+func isPrivate(mode fs.FileMode) bool { return filemode.Private(uint16(mode)) }
+
+// YieldsToFile reports whether the stored mode is a public one that must not open a private file. Imports and mirrors store modes such
+// as 0755 unasked. They never store one such as 0644 for a new path, so somebody has named that.
+func (d *Desired) YieldsToFile() bool {
+	stored := fs.FileMode(d.SourceMode)
+	return d.Setting == 0 && !d.KeepsMode && stored&othersRead != 0 && filemode.Of(stored, 0) == d.SourceMode
+}
+
+// sheltersText reports whether the file of a template keeps a private mode that somebody has given it, such as root:app 0640. The group
+// may then read private values, so the file's owner and group have to be trusted. A chmod to a public mode counts only for a public text.
+func (k Kept) sheltersText(d Desired, has fs.FileMode) bool {
+	exposes := has&othersRead != 0 && d.Private()
+	return isPrivate(k.Mode) && k.Owns(d) && (has == 0 || has == k.Mode || exposes)
+}
+
+// ChosenPrivate reports whether a file has a private mode that the mirror did not give it.
+func (i *Item) ChosenPrivate(has fs.FileMode) bool { return isPrivate(has) && has != i.Base.Mode }
+
+// ModeAsFound is ModeFor before the mirror has decided what it keeps of the file that is there.
+func (i *Item) ModeAsFound(has fs.FileMode) fs.FileMode {
+	if i.Desired.KeepsMode && i.ChosenPrivate(has) {
+		return has
+	}
+	return i.Base.Kept.ModeFor(i.Desired, has)
+}
