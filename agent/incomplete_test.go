@@ -188,7 +188,7 @@ func TestPlainHTTPOnAHostThatReadsAPart(t *testing.T) {
 		{http.MethodDelete, "/v1/kv/app/key", "", http.StatusForbidden, ""},
 		{http.MethodPut, "/v1/kv/app/key", "*", http.StatusForbidden, ""},
 		{http.MethodPut, "/v1/kv/app/new", "*", http.StatusNoContent, ""},
-		{http.MethodPut, "/v1/kv/app/key", "", http.StatusNoContent, "mode_unknown"},
+		{http.MethodPut, "/v1/kv/app/key", "", http.StatusNoContent, ""},
 	} {
 		r, err := http.NewRequestWithContext(t.Context(), c.method, "http://agent"+c.url, nil)
 		if err != nil {

@@ -234,12 +234,8 @@ func (p *erasurePlanner) addFloor(plan *erasure.PathPlan, latest *view.Slot, slo
 	case !floor.IsZero():
 		plan.Items = append(plan.Items, erasure.Item{Path: plan.Key, Version: floor, Kind: erasure.Below})
 	}
-	if latest == nil || latest.Kind != record.KindDelete {
-		return nil
-	}
-	mode, _, err := view.LastMode(slots, p.rules, p.n.read)
-	plan.ForgetsMode = mode != 0
-	return err
+	plan.ForgetsMode = latest != nil && latest.Kind == record.KindDelete
+	return nil
 }
 
 // finish finds out what is new about a plan, and adds and returns it. A path without an item gets one that only asks for a rewrite.

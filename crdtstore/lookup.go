@@ -2,7 +2,6 @@ package crdtstore
 
 import (
 	"errors"
-	"slices"
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
@@ -99,50 +98,6 @@ func (n *Snapshot) ended(s *view.Slot) (bool, error) {
 		return false, nil // a damaged entry counts as a value
 	}
 	return err == nil && !s.Visible(n.now), err
-}
-
-// UnknownModes returns those of some paths whose mode this agent cannot know: a put would keep that of a version which the agent may
-// not read, or which has not arrived.
-func (s *Store) UnknownModes(paths []string) (unknown []string, err error) {
-	if policy := s.Policy(); s.settled() && !s.loop.Stats().Judging && !s.Unsynced() {
-		paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return policy.MayReadPath(s.self, path) })
-	}
-	if len(paths) == 0 {
-		return nil, nil
-	}
-	n, err := s.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer n.Close()
-	for _, path := range paths {
-		known, err := n.knowsMode(path)
-		if err != nil {
-			return nil, err
-		}
-		if !known {
-			unknown = append(unknown, path)
-		}
-	}
-	return unknown, nil
-}
-
-func (n *Snapshot) knowsMode(path string) (bool, error) {
-	slots, err := n.slots(n.s.network.PathKey(path))
-	if err != nil {
-		return false, err
-	}
-	var failed error
-	rules := n.lookupRules(&failed)
-	for i, s := range slices.DeleteFunc(slots, func(s *view.Slot) bool { return !rules.Decides(s) }) {
-		if !s.Has() {
-			return i > 0 && rules.Reads(s), nil // below a delete, the mode has ended with the history
-		}
-		if err := s.Load(n.read); err != nil || s.Kind != record.KindDelete {
-			return err == nil, nil //nolint:nilerr // the mode of a damaged entry is unknown
-		}
-	}
-	return !n.unsynced, nil
 }
 
 // settled reports whether this agent waits for no value.

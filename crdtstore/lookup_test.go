@@ -10,6 +10,7 @@ import (
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 func (nd *node) snapshot() *Snapshot {
@@ -181,7 +182,14 @@ func TestMirrorIsToldOfAValueThatStaysAway(t *testing.T) {
 func TestUnknownModes(t *testing.T) {
 	t.Parallel()
 	_, b, versions := halfBlind(t)
-	got, err := b.UnknownModes(append(slices.Sorted(maps.Keys(versions)), "/closed/never"))
+	paths := append(slices.Sorted(maps.Keys(versions)), "/closed/never")
+	modes, err := b.HeldModes(paths)
+	var got []string
+	for i, mode := range modes {
+		if mode.State == filemode.Unknown {
+			got = append(got, paths[i])
+		}
+	}
 	if want := []string{"/closed/removed", "/closed/theirs", "/open/awaited", "/open/outdated"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
 	}

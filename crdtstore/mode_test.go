@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
+	"syncagent/internal/filemode"
 )
 
 // mode returns the mode that a path shows, in octal.
@@ -32,6 +33,7 @@ func TestPutKeepsMode(t *testing.T) {
 	a := n.start("a", nil)
 	a.apply(n.openPolicy())
 	soon := func() time.Time { return time.UnixMilli(n.clock.wall).Add(time.Minute) }
+	key := []byte("-----BEGIN PRIVATE KEY-----\nmadeup\n-----END PRIVATE KEY-----\n")
 	for _, c := range []struct {
 		name string
 		ops  []Op // of one path, each a write
@@ -44,6 +46,11 @@ func TestPutKeepsMode(t *testing.T) {
 		{"put again after a delete", []Op{{Mode: 0o600}, {Delete: true}, {Delete: true}, {}}, "0600"},
 		{"put again after it expired", []Op{{Mode: 0o600, Expires: soon()}, {}}, "0600"},
 		{"of an entry with a row of its own", []Op{{Mode: 0o600, Value: make([]byte, apply.DefaultSizes.SegmentFrom+1)}, {}}, "0600"},
+		{"a new key", []Op{{Value: key}}, "0600"},
+		{"a key after a delete", []Op{{}, {Delete: true}, {Value: key}}, "0600"},
+		{"a key at a public path", []Op{{}, {Value: key}}, "0"},
+		{"a key that is meant to be public", []Op{{Value: key, Mode: NoMode}, {Value: key}}, "0"},
+		{"a key that is restored", []Op{{Value: key, Mode: NoMode}, {Delete: true}, {Value: key, Narrow: true}}, "0"},
 		{"narrowed", []Op{{Mode: 0o644}, {Mode: 0o600, Narrow: true}}, "0600"},
 		{"not widened", []Op{{Mode: 0o600}, {Mode: 0o644, Narrow: true}}, "0600"},
 		{"not widened by none", []Op{{Mode: 0o600}, {Mode: NoMode, Narrow: true}}, "0600"},
@@ -88,6 +95,19 @@ func TestLargeValueKeepsMode(t *testing.T) {
 	}
 }
 
+func TestLargeValueWithAKeyIsPrivate(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a := n.start("a", nil)
+	a.apply(n.openPolicy())
+	u := a.upload("/bundle", strings.Repeat("certificate\n", 50_000)+"-----BEGIN EC PRIVATE KEY-----\nmadeup\n")
+	defer u.Close()
+	a.write(Op{Path: "/bundle", Upload: u})
+	if got := a.mode("/bundle"); got != "0600" {
+		t.Errorf("mode %s", got)
+	}
+}
+
 // TestModeBelowTheWindow: the last put of each author is kept, and may lie below all that a turn looks at else.
 func TestModeBelowTheWindow(t *testing.T) {
 	t.Parallel()
@@ -120,8 +140,8 @@ func TestModeOfRevokedAuthor(t *testing.T) {
 	if got := a.mode("/k"); got != "0600" {
 		t.Errorf("mode %s", got)
 	}
-	modes, err := a.ModesOf([]string{"/none", "/k"})
-	if err != nil || !slices.Equal(modes, []uint16{0, 0o600}) {
-		t.Errorf("modes for who signs: %o, %v", modes, err)
+	modes, err := a.ModesOf(t.Context(), []string{"/none", "/k"})
+	if err != nil || !slices.Equal(modes, []filemode.Before{{}, {State: filemode.Present, Mode: 0o600}}) {
+		t.Errorf("modes for who signs: %v, %v", modes, err)
 	}
 }

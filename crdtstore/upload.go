@@ -43,6 +43,7 @@ func (s *Store) Upload(ctx context.Context, path string, r io.Reader) (*Upload, 
 	if err == nil {
 		if _, last := in.Peek(1); errors.Is(last, io.EOF) {
 			u.Value = chunk
+			u.Key.Add(chunk)
 		} else {
 			err = s.storeChunks(ctx, u, chunk, in)
 		}
@@ -71,6 +72,7 @@ func (s *Store) storeChunks(ctx context.Context, u *Upload, chunk []byte, in io.
 		}
 		data, ref := chunk, chunks.Ref{Path: key, ID: record.ChunkID(chunk)}
 		u.Add(ref)
+		u.Key.Add(chunk)
 		u.List.Size += uint64(len(chunk))
 		select {
 		case s.storing <- struct{}{}:

@@ -2,8 +2,10 @@ package crdtstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"sync"
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
@@ -13,8 +15,16 @@ import (
 
 // Write stores operations as one atomic write and returns its version (index 0) once it is durable here. Errors:
 // *record.PathError, ErrTooLarge, ErrNoPolicy, ErrFormat, ErrDenied, ErrNotFound, ErrPrecondition, ErrDiskFull,
-// ErrClosed. If ctx ends first, the write may or may not have happened.
+// ErrModeUnknown, ErrClosed. If ctx ends first, the write may or may not have happened.
 func (s *Store) Write(ctx context.Context, ops []Op) (record.Version, error) {
+	v, err := s.writeOnce(ctx, ops)
+	if errors.Is(err, apply.ErrAskMode) {
+		return s.writeWithModes(ctx, ops)
+	}
+	return v, err
+}
+
+func (s *Store) writeOnce(ctx context.Context, ops []Op) (record.Version, error) {
 	req, err := s.loop.NewWrite(ops)
 	if err != nil {
 		return record.Version{}, err
@@ -45,11 +55,16 @@ func (s *Store) WriteEach(ctx context.Context, writes [][]Op) []Written {
 			out[i].Err = s.loop.Submit(ctx, req)
 		}
 	}
+	var asking sync.WaitGroup
 	for i, req := range reqs {
 		if out[i].Err == nil {
 			out[i].Version, out[i].Err = s.loop.Committed(ctx, req)
 		}
+		if errors.Is(out[i].Err, apply.ErrAskMode) {
+			asking.Go(func() { out[i].Version, out[i].Err = s.writeWithModes(ctx, writes[i]) })
+		}
 	}
+	asking.Wait()
 	return out
 }
 
@@ -90,27 +105,6 @@ func (s *Store) HLCFor(paths []string) (record.HLC, error) {
 		hlc = max(hlc, floor.HLC.Next())
 	}
 	return hlc, nil
-}
-
-// ModesOf returns the modes that paths have, or had before they were deleted or expired. A client that signs its own
-// writes has to name them, so that the paths keep them.
-func (s *Store) ModesOf(paths []string) ([]uint16, error) {
-	n, err := s.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer n.Close()
-	modes := make([]uint16, len(paths))
-	for i, path := range paths {
-		slots, err := n.slots(s.network.PathKey(path))
-		if err == nil {
-			modes[i], _, err = view.LastMode(slots, n.rules(), n.read)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return modes, nil
 }
 
 // RequestScrub makes the next start rewrite the store, so that its files hold nothing that was deleted. It fails with ErrPrecondition if

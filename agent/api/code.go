@@ -29,9 +29,10 @@ const (
 	CodeBusy         Code = "busy"     // too many requests at once
 	CodeTimeout      Code = "timeout"
 	CodeCanceled     Code = "canceled"
-	CodeBadConfig    Code = "bad_config"  // a reload found a fault
-	CodeNotArrived   Code = "not_arrived" // the answer depends on a value that this agent knows of, and does not have yet
-	CodeReadsLess    Code = "reads_less"  // this agent may read less than the caller, who can ask another: see WholeHeader
+	CodeBadConfig    Code = "bad_config"   // a reload found a fault
+	CodeNotArrived   Code = "not_arrived"  // the answer depends on a value that this agent knows of, and does not have yet
+	CodeModeUnknown  Code = "mode_unknown" // a put names no mode, and the version before it may be private
+	CodeReadsLess    Code = "reads_less"   // this agent may read less than the caller, who can ask another: see WholeHeader
 )
 
 // The codes of what fails on the host of the caller, or while an agent starts.
@@ -63,6 +64,9 @@ var answers = map[Code]struct {
 	CodeNotArrived: {connect.CodeFailedPrecondition, http.StatusConflict,
 		"repeat it when a host that has the value is connected, or run it there; `syncagent hosts` shows which hosts lack values\n" +
 			"if that host is gone for good, `syncagent acl retire NAME --drop` ends the wait within a few minutes"},
+	CodeModeUnknown: {connect.CodeFailedPrecondition, http.StatusConflict,
+		"name the mode once, as in `syncagent put PATH @FILE --mode 0600`, or with --mode default for a public value; in HTTP that is X-Syncagent-Mode\n" +
+			"unless the path was erased, it is also enough to repeat the write when a host that may read the path is connected"},
 	CodeReadsLess: {connect.CodePermissionDenied, http.StatusForbidden, "ask an agent that may read all of the prefix"},
 	CodeTooLarge:  {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
 	CodeClock: {connect.CodeUnavailable, http.StatusServiceUnavailable,

@@ -57,7 +57,7 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 			continue
 		}
 		allowed, places = append(allowed, ops), append(places, i)
-		warnings = append(warnings, values.Warnings(ctx, ops))
+		warnings = append(warnings, values.Warnings(ops))
 	}
 	for i, w := range s.service.Store.WriteEach(kv.UntilStored(ctx), allowed) {
 		if w.Err == nil {

@@ -178,13 +178,10 @@ func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) err
 
 func (s *Server) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) error {
 	ops := []crdtstore.Op{op}
-	warnings := s.values.Warnings(r.Context(), ops)
+	warnings := s.values.Warnings(ops)
 	v, err := s.values.Commit(r.Context(), ops)
 	if err != nil {
 		return err
-	}
-	if len(warnings.ModeUnknown) > 0 {
-		w.Header().Add("X-Syncagent-Warning", "mode_unknown")
 	}
 	if len(warnings.NoReader) > 0 {
 		w.Header().Add("X-Syncagent-Warning", "no_reader")

@@ -202,10 +202,10 @@ func (n *View) value(path string, s pathChange, value bool) (crdtstore.Item, err
 	item, err := n.snapshot.Get(s.at, value)
 	item.Path = path
 	if err == nil && item.Mode == 0 { // as a put without a mode
-		var modes []uint16
-		modes, err = n.store.ModesOf([]string{path})
+		var modes []crdtstore.PathMode
+		modes, err = n.store.HeldModes([]string{path})
 		if err == nil {
-			item.Mode = modes[0]
+			item.Mode = modes[0].Mode
 		}
 	}
 	return item, err

@@ -1,13 +1,17 @@
 package chunks
 
-import "syncagent/crdtstore/record"
+import (
+	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
+)
 
 // Upload is a value that is ready for a write. The chunks of a large one are durable, and stay until Close.
 type Upload struct {
 	Path  string
-	Value []byte           // if it is small
-	List  record.ChunkList // if it is large
-	Pins  []Ref            // of the chunks in List
+	Value []byte             // if it is small
+	List  record.ChunkList   // if it is large
+	Pins  []Ref              // of the chunks in List
+	Key   filemode.KeyFinder // has seen the value
 	store *Store
 }
 

@@ -22,7 +22,7 @@ type PathPlan struct {
 	ConflictCopies []string // some values that are named like conflict copies of the path; they stay
 
 	Stays       bool // the floor is a live value
-	ForgetsMode bool // the path is deleted, and only erased versions have its mode
+	ForgetsMode bool // the path is deleted, so the next put has to name a mode
 	Empty       bool // no version of the path is known, so hosts also have to confirm that they hold no value there
 }
 

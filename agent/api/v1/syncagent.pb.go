@@ -12,15 +12,14 @@
 package apiv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -602,6 +601,64 @@ func (MirrorActivity_Doing) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19, 0}
 }
 
+type PathMode_State int32
+
+const (
+	PathMode_STATE_UNSPECIFIED PathMode_State = 0
+	// The path is new, deleted or expired. A private key that names no mode and keeps none has to get 0600.
+	PathMode_STATE_ABSENT  PathMode_State = 1
+	PathMode_STATE_PRESENT PathMode_State = 2
+	// The version before is hidden, missing or erased, so a put has to name a mode.
+	PathMode_STATE_UNKNOWN PathMode_State = 3
+	// The agent is new, and knows no version of the path yet. A private key has to name a mode.
+	PathMode_STATE_UNSYNCED PathMode_State = 4
+)
+
+// Enum value maps for PathMode_State.
+var (
+	PathMode_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_ABSENT",
+		2: "STATE_PRESENT",
+		3: "STATE_UNKNOWN",
+		4: "STATE_UNSYNCED",
+	}
+	PathMode_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_ABSENT":      1,
+		"STATE_PRESENT":     2,
+		"STATE_UNKNOWN":     3,
+		"STATE_UNSYNCED":    4,
+	}
+)
+
+func (x PathMode_State) Enum() *PathMode_State {
+	p := new(PathMode_State)
+	*p = x
+	return p
+}
+
+func (x PathMode_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PathMode_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
+}
+
+func (PathMode_State) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
+}
+
+func (x PathMode_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PathMode_State.Descriptor instead.
+func (PathMode_State) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25, 0}
+}
+
 type Verdict_Result int32
 
 const (
@@ -644,11 +701,11 @@ func (x Verdict_Result) String() string {
 }
 
 func (Verdict_Result) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[11].Descriptor()
 }
 
 func (Verdict_Result) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[11]
 }
 
 func (x Verdict_Result) Number() protoreflect.EnumNumber {
@@ -657,7 +714,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49, 0}
 }
 
 type MirrorHold_Kind int32
@@ -731,11 +788,11 @@ func (x MirrorHold_Kind) String() string {
 }
 
 func (MirrorHold_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[11].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[12].Descriptor()
 }
 
 func (MirrorHold_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[11]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[12]
 }
 
 func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
@@ -744,7 +801,7 @@ func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorHold_Kind.Descriptor instead.
 func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -790,11 +847,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[12].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[13].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[12]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[13]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -803,7 +860,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132, 0}
 }
 
 type LockRequest_Need int32
@@ -846,11 +903,11 @@ func (x LockRequest_Need) String() string {
 }
 
 func (LockRequest_Need) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[13].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[14].Descriptor()
 }
 
 func (LockRequest_Need) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[13]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[14]
 }
 
 func (x LockRequest_Need) Number() protoreflect.EnumNumber {
@@ -859,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -1122,7 +1179,7 @@ type PutRequest struct {
 	// At most 256 KiB; Upload writes larger ones.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Permission bits of files made of it, 1 to 0777. Absent: the path keeps those that it has, or had before it was deleted
-	// or expired.
+	// or expired; if the agent cannot find them out, the code is mode_unknown. A PEM or OpenSSH private key at a new path gets 0600.
 	Mode *uint32 `protobuf:"varint,3,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// Types that are valid to be assigned to Expiry:
 	//
@@ -1468,8 +1525,7 @@ type WriteResponse struct {
 	Hlc     string `protobuf:"bytes,2,opt,name=hlc,proto3" json:"hlc,omitempty"`
 	// Number of paths written.
 	Paths int64 `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"`
-	// The puts that were to keep the mode of their path, which this agent cannot know: it may not read the version before, or
-	// that has not arrived. Their files may become readable for more users.
+	// Only from agents up to 0.9.0: the puts that have lost the mode of their path. Later agents refuse them.
 	ModeUnknown []string `protobuf:"bytes,4,rep,name=mode_unknown,json=modeUnknown,proto3" json:"mode_unknown,omitempty"`
 	// The puts whose path no host may read. Their values stay on this host alone.
 	NoReader []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
@@ -2869,11 +2925,14 @@ type ClockResponse struct {
 	// The network that the signature has to name.
 	Network string `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
 	// With a permit, the permission bits that each path has, or had before it was deleted or expired; 0: none. A put that
-	// names no mode has to bring them.
+	// names no mode has to bring them. If the agent cannot find one out, the call fails with mode_unknown.
 	Modes []uint32 `protobuf:"varint,3,rep,packed,name=modes,proto3" json:"modes,omitempty"`
 	// The peer ID of the key in the caller's certificate, if that is an Ed25519 key which the policy does not know. Its signature has no
 	// rights, so the client should let the agent sign: by Put, Batch and the like.
-	SignsFor      string `protobuf:"bytes,4,opt,name=signs_for,json=signsFor,proto3" json:"signs_for,omitempty"`
+	SignsFor string `protobuf:"bytes,4,opt,name=signs_for,json=signsFor,proto3" json:"signs_for,omitempty"`
+	// One for each path, if the request has the header Syncagent-Modes, and a permit or check_rights. The call then never fails with
+	// mode_unknown. Empty: the agent's release does not say.
+	PathModes     []*PathMode `protobuf:"bytes,5,rep,name=path_modes,json=pathModes,proto3" json:"path_modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2936,6 +2995,76 @@ func (x *ClockResponse) GetSignsFor() string {
 	return ""
 }
 
+func (x *ClockResponse) GetPathModes() []*PathMode {
+	if x != nil {
+		return x.PathModes
+	}
+	return nil
+}
+
+// PathMode is the mode that a put to a path would keep.
+type PathMode struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State PathMode_State         `protobuf:"varint,1,opt,name=state,proto3,enum=syncagent.v1.PathMode_State" json:"state,omitempty"`
+	// 0: none.
+	Mode uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Only between members: the newest version that the answering host knows.
+	Version       string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathMode) Reset() {
+	*x = PathMode{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathMode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathMode) ProtoMessage() {}
+
+func (x *PathMode) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathMode.ProtoReflect.Descriptor instead.
+func (*PathMode) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *PathMode) GetState() PathMode_State {
+	if x != nil {
+		return x.State
+	}
+	return PathMode_STATE_UNSPECIFIED
+}
+
+func (x *PathMode) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *PathMode) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 type RelayRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The write with its author and signature, as in ARCHITECTURE.md.
@@ -2951,7 +3080,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3092,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3105,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RelayRequest) GetWrite() []byte {
@@ -3016,7 +3145,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3157,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3170,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Condition) GetIfVersion() string {
@@ -3083,7 +3212,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3224,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3237,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetRequest) GetPath() string {
@@ -3134,7 +3263,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3146,7 +3275,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3159,7 +3288,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -3208,7 +3337,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3349,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3362,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3355,7 +3484,7 @@ type Gaps struct {
 
 func (x *Gaps) Reset() {
 	*x = Gaps{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3496,7 @@ func (x *Gaps) String() string {
 func (*Gaps) ProtoMessage() {}
 
 func (x *Gaps) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3509,7 @@ func (x *Gaps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
 func (*Gaps) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Gaps) GetDenied() bool {
@@ -3459,7 +3588,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3600,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3613,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -3517,7 +3646,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3658,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3671,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -3561,7 +3690,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3702,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3715,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -3612,7 +3741,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3753,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3766,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -3678,7 +3807,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3819,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3832,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -3729,7 +3858,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3870,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3883,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Event) GetType() EventType {
@@ -3800,7 +3929,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3812,7 +3941,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3825,7 +3954,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 type StatusResponse struct {
@@ -3877,7 +4006,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4018,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4031,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4118,7 +4247,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4259,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4272,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -4184,7 +4313,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4325,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4338,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -4231,7 +4360,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4372,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4385,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -4283,7 +4412,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4424,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4437,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -4333,7 +4462,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4345,7 +4474,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4358,7 +4487,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -4407,7 +4536,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4548,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4561,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Index) GetName() string {
@@ -4488,7 +4617,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4500,7 +4629,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4513,7 +4642,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Alarm) GetCode() string {
@@ -4589,7 +4718,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +4730,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +4743,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -4768,7 +4897,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4909,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4922,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -4981,7 +5110,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4993,7 +5122,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5006,7 +5135,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -5082,7 +5211,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5223,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5236,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Trigger) GetPath() string {
@@ -5167,7 +5296,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5179,7 +5308,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5192,7 +5321,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 type PeersResponse struct {
@@ -5205,7 +5334,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5217,7 +5346,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5230,7 +5359,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -5255,7 +5384,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5267,7 +5396,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5280,7 +5409,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 type PausePeersResponse struct {
@@ -5291,7 +5420,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5303,7 +5432,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5316,7 +5445,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 type ResumePeersRequest struct {
@@ -5327,7 +5456,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5339,7 +5468,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5352,7 +5481,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 type ResumePeersResponse struct {
@@ -5363,7 +5492,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5375,7 +5504,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5388,7 +5517,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 type ResetMirrorRequest struct {
@@ -5403,7 +5532,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5415,7 +5544,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5428,7 +5557,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -5460,7 +5589,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5472,7 +5601,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +5614,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -5534,7 +5663,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5675,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5688,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -5606,7 +5735,7 @@ type MirrorHold struct {
 
 func (x *MirrorHold) Reset() {
 	*x = MirrorHold{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5747,7 @@ func (x *MirrorHold) String() string {
 func (*MirrorHold) ProtoMessage() {}
 
 func (x *MirrorHold) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5760,7 @@ func (x *MirrorHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
 func (*MirrorHold) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MirrorHold) GetKind() MirrorHold_Kind {
@@ -5686,7 +5815,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5698,7 +5827,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5711,7 +5840,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -5778,7 +5907,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5790,7 +5919,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5803,7 +5932,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 type IDResponse struct {
@@ -5823,7 +5952,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5835,7 +5964,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5848,7 +5977,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *IDResponse) GetName() string {
@@ -5898,7 +6027,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5910,7 +6039,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5923,7 +6052,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -5960,7 +6089,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6101,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6114,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -6038,7 +6167,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6050,7 +6179,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6063,7 +6192,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 type ReloadResponse struct {
@@ -6082,7 +6211,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6094,7 +6223,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6107,7 +6236,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -6146,7 +6275,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6158,7 +6287,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6171,7 +6300,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 type ScrubResponse struct {
@@ -6182,7 +6311,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6194,7 +6323,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6207,7 +6336,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 type ResetClockRequest struct {
@@ -6218,7 +6347,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6230,7 +6359,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6243,7 +6372,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 type ResetClockResponse struct {
@@ -6260,7 +6389,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6401,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6414,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -6317,7 +6446,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6458,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6471,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 type BackupResponse struct {
@@ -6374,7 +6503,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6386,7 +6515,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6399,7 +6528,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -6501,7 +6630,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6513,7 +6642,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6526,7 +6655,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -6578,7 +6707,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6590,7 +6719,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6603,7 +6732,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -6691,7 +6820,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6703,7 +6832,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6716,7 +6845,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -6754,7 +6883,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6766,7 +6895,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6779,7 +6908,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -6823,7 +6952,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6835,7 +6964,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6848,7 +6977,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -6897,7 +7026,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6909,7 +7038,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6922,7 +7051,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -6970,7 +7099,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6982,7 +7111,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6995,7 +7124,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -7016,7 +7145,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7028,7 +7157,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7041,7 +7170,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -7066,7 +7195,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7078,7 +7207,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7091,7 +7220,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 type LogResponse struct {
@@ -7105,7 +7234,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7117,7 +7246,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7130,7 +7259,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -7170,7 +7299,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7182,7 +7311,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7195,7 +7324,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -7279,7 +7408,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7420,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7304,7 +7433,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -7365,7 +7494,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7377,7 +7506,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7390,7 +7519,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -7481,7 +7610,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7493,7 +7622,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7506,7 +7635,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -7560,7 +7689,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +7701,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7714,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -7635,7 +7764,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7647,7 +7776,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7660,7 +7789,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -7689,7 +7818,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7701,7 +7830,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7714,7 +7843,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -7747,7 +7876,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7759,7 +7888,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7772,7 +7901,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -7816,7 +7945,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7828,7 +7957,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7841,7 +7970,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -7887,7 +8016,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7899,7 +8028,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7912,7 +8041,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PathChange) GetPath() string {
@@ -7976,7 +8105,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8117,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8130,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -8027,7 +8156,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8168,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8181,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -8074,7 +8203,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8086,7 +8215,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8099,7 +8228,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -8130,7 +8259,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8271,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8284,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -8190,7 +8319,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8331,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8344,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -8255,7 +8384,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8396,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8280,7 +8409,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -8360,7 +8489,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8372,7 +8501,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8385,7 +8514,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -8443,7 +8572,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8455,7 +8584,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8468,7 +8597,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -8523,7 +8652,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8535,7 +8664,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8548,7 +8677,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -8583,7 +8712,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8595,7 +8724,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8608,7 +8737,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -8637,7 +8766,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8649,7 +8778,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8662,7 +8791,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -8691,7 +8820,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8832,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8845,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -8742,7 +8871,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8754,7 +8883,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8767,7 +8896,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -8807,7 +8936,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8819,7 +8948,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8832,7 +8961,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Host) GetName() string {
@@ -8978,14 +9107,16 @@ type HostReport struct {
 	// The first 50 mirrors that wait for a restart lock.
 	LockWaits []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
 	// Of the agent's code, which the version of a program that embeds it does not show. 0: 0.9.0 or earlier.
-	Revision      uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The answer to WaveQuestion.modes_of, one for each path, in place of all other fields. Empty: the host's release does not say.
+	Modes         []*PathMode `protobuf:"bytes,130,rep,name=modes,proto3" json:"modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8997,7 +9128,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9010,7 +9141,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -9209,6 +9340,13 @@ func (x *HostReport) GetRevision() uint32 {
 	return 0
 }
 
+func (x *HostReport) GetModes() []*PathMode {
+	if x != nil {
+		return x.Modes
+	}
+	return nil
+}
+
 type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of the mirror. Both fields are empty if the receiver may not read it.
@@ -9221,7 +9359,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9233,7 +9371,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9246,7 +9384,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -9280,7 +9418,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9292,7 +9430,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9305,7 +9443,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -9370,14 +9508,16 @@ type WaveQuestion struct {
 	NewsAbout []byte `protobuf:"bytes,71,opt,name=news_about,json=newsAbout,proto3" json:"news_about,omitempty"`
 	// In place of all the above: how does the host use these paths? At most 256.
 	// With prefixes: which of them have the mirrors that answer really run?
-	UsesOf        []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
+	UsesOf []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
+	// In place of all the above: which modes would puts to these paths keep? At most 256, which the asker may write or read.
+	ModesOf       []string `protobuf:"bytes,100,rep,name=modes_of,json=modesOf,proto3" json:"modes_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +9529,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +9542,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -9517,6 +9657,13 @@ func (x *WaveQuestion) GetUsesOf() []string {
 	return nil
 }
 
+func (x *WaveQuestion) GetModesOf() []string {
+	if x != nil {
+		return x.ModesOf
+	}
+	return nil
+}
+
 // WaveFollower asks for what lets a host wait without asking the first hosts.
 type WaveFollower struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9536,7 +9683,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9548,7 +9695,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9561,7 +9708,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -9614,7 +9761,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9626,7 +9773,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9639,7 +9786,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -9683,7 +9830,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9695,7 +9842,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9708,7 +9855,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -9773,7 +9920,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9785,7 +9932,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9798,7 +9945,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -9829,7 +9976,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +9988,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +10001,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -9889,7 +10036,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9901,7 +10048,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9914,7 +10061,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -9943,7 +10090,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10102,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10115,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -10000,7 +10147,7 @@ type PlannedErasure struct {
 	Newer int64 `protobuf:"varint,6,opt,name=newer,proto3" json:"newer,omitempty"`
 	// The path has a value, which stays.
 	Stays bool `protobuf:"varint,7,opt,name=stays,proto3" json:"stays,omitempty"`
-	// The path is deleted, and a later put would have inherited the mode of an erased version.
+	// The path is deleted, so the next put has to name a mode.
 	ForgetsMode bool `protobuf:"varint,8,opt,name=forgets_mode,json=forgetsMode,proto3" json:"forgets_mode,omitempty"`
 	// No version of the path is known. Hosts have to confirm that they hold no value there either.
 	Empty bool `protobuf:"varint,9,opt,name=empty,proto3" json:"empty,omitempty"`
@@ -10012,7 +10159,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10171,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10184,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -10120,7 +10267,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10132,7 +10279,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10145,7 +10292,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -10163,7 +10310,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10175,7 +10322,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10188,7 +10335,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 type OrdersRequest struct {
@@ -10199,7 +10346,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10211,7 +10358,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10224,7 +10371,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 // OrdersResponse is one order.
@@ -10244,7 +10391,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10256,7 +10403,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10269,7 +10416,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -10318,7 +10465,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10330,7 +10477,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10343,7 +10490,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -10376,7 +10523,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10388,7 +10535,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10401,7 +10548,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -10445,7 +10592,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10457,7 +10604,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10470,7 +10617,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -10514,7 +10661,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10526,7 +10673,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10539,7 +10686,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -10571,7 +10718,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10583,7 +10730,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10596,7 +10743,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -10633,7 +10780,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10645,7 +10792,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10658,7 +10805,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -10695,7 +10842,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10707,7 +10854,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10720,7 +10867,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -10750,7 +10897,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10762,7 +10909,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10775,7 +10922,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -10827,7 +10974,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10839,7 +10986,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10852,7 +10999,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -10991,7 +11138,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11003,7 +11150,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11016,7 +11163,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -11126,7 +11273,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11138,7 +11285,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11151,7 +11298,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -11327,7 +11474,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11339,7 +11486,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11352,7 +11499,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -11405,7 +11552,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11417,7 +11564,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11430,7 +11577,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -11543,7 +11690,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11555,7 +11702,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11568,7 +11715,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11603,7 +11750,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11615,7 +11762,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11628,7 +11775,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11678,7 +11825,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11690,7 +11837,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11703,7 +11850,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -11763,7 +11910,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11775,7 +11922,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11788,7 +11935,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -11835,7 +11982,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11847,7 +11994,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11860,7 +12007,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -11908,7 +12055,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11920,7 +12067,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11933,7 +12080,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -11966,7 +12113,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11978,7 +12125,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11991,7 +12138,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Conflict) GetPath() string {
@@ -12067,7 +12214,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12079,7 +12226,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12092,7 +12239,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -12148,7 +12295,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12160,7 +12307,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12173,7 +12320,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -12230,7 +12377,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12242,7 +12389,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12255,7 +12402,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -12330,7 +12477,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12342,7 +12489,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12355,7 +12502,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -12463,7 +12610,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12475,7 +12622,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12488,7 +12635,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -12554,7 +12701,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12566,7 +12713,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12579,7 +12726,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -12619,7 +12766,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12631,7 +12778,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12644,7 +12791,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12688,7 +12835,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12700,7 +12847,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12713,7 +12860,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -12760,7 +12907,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12772,7 +12919,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +12932,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -12873,7 +13020,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12885,7 +13032,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12898,7 +13045,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -12966,7 +13113,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12978,7 +13125,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12991,7 +13138,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -13114,7 +13261,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13126,7 +13273,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13139,7 +13286,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 type WaitingResponse struct {
@@ -13152,7 +13299,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13164,7 +13311,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13177,7 +13324,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -13202,7 +13349,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13214,7 +13361,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13227,7 +13374,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -13268,7 +13415,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13280,7 +13427,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13325,7 +13472,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13337,7 +13484,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13421,7 +13568,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13433,7 +13580,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13566,7 +13713,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13578,7 +13725,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13591,7 +13738,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -13629,7 +13776,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13641,7 +13788,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13654,7 +13801,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -13910,12 +14057,24 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fClockRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x122\n" +
 	"\x06permit\x18\x02 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\x12!\n" +
-	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"n\n" +
+	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"\xa5\x01\n" +
 	"\rClockResponse\x12\x10\n" +
 	"\x03hlc\x18\x01 \x01(\tR\x03hlc\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x14\n" +
 	"\x05modes\x18\x03 \x03(\rR\x05modes\x12\x1b\n" +
-	"\tsigns_for\x18\x04 \x01(\tR\bsignsFor\"w\n" +
+	"\tsigns_for\x18\x04 \x01(\tR\bsignsFor\x125\n" +
+	"\n" +
+	"path_modes\x18\x05 \x03(\v2\x16.syncagent.v1.PathModeR\tpathModes\"\xd8\x01\n" +
+	"\bPathMode\x122\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1c.syncagent.v1.PathMode.StateR\x05state\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"j\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fSTATE_ABSENT\x10\x01\x12\x11\n" +
+	"\rSTATE_PRESENT\x10\x02\x12\x11\n" +
+	"\rSTATE_UNKNOWN\x10\x03\x12\x12\n" +
+	"\x0eSTATE_UNSYNCED\x10\x04\"w\n" +
 	"\fRelayRequest\x12\x14\n" +
 	"\x05write\x18\x01 \x01(\fR\x05write\x12\x18\n" +
 	"\aentries\x18\x02 \x03(\fR\aentries\x127\n" +
@@ -14419,7 +14578,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
 	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\x12\x17\n" +
-	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xfe\b\n" +
+	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xad\t\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -14453,7 +14612,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rrestart_locks\x18x \x01(\bR\frestartLocks\x125\n" +
 	"\n" +
 	"lock_waits\x18y \x03(\v2\x16.syncagent.v1.LockWaitR\tlockWaits\x12\x1a\n" +
-	"\brevision\x18z \x01(\rR\brevision\x1a8\n" +
+	"\brevision\x18z \x01(\rR\brevision\x12-\n" +
+	"\x05modes\x18\x82\x01 \x03(\v2\x16.syncagent.v1.PathModeR\x05modes\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
@@ -14465,7 +14625,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\x8a\x04\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xa5\x04\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -14483,7 +14643,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bfollower\x18F \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\x12\x1d\n" +
 	"\n" +
 	"news_about\x18G \x01(\fR\tnewsAbout\x12\x17\n" +
-	"\auses_of\x18U \x03(\tR\x06usesOf\"\x8a\x01\n" +
+	"\auses_of\x18U \x03(\tR\x06usesOf\x12\x19\n" +
+	"\bmodes_of\x18d \x03(\tR\amodesOf\"\x8a\x01\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
@@ -14935,8 +15096,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 164)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -14948,439 +15109,444 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(WaveTest)(0),                      // 7: syncagent.v1.WaveTest
 	(Rule_By)(0),                       // 8: syncagent.v1.Rule.By
 	(MirrorActivity_Doing)(0),          // 9: syncagent.v1.MirrorActivity.Doing
-	(Verdict_Result)(0),                // 10: syncagent.v1.Verdict.Result
-	(MirrorHold_Kind)(0),               // 11: syncagent.v1.MirrorHold.Kind
-	(WaveAnswer_Kind)(0),               // 12: syncagent.v1.WaveAnswer.Kind
-	(LockRequest_Need)(0),              // 13: syncagent.v1.LockRequest.Need
-	(*Rule)(nil),                       // 14: syncagent.v1.Rule
-	(*Entry)(nil),                      // 15: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 16: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 17: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 18: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 19: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 20: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 21: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 22: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 23: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 24: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 25: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 26: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 27: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 28: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 29: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 30: syncagent.v1.HostProgress
-	(*FileUses)(nil),                   // 31: syncagent.v1.FileUses
-	(*FileUse)(nil),                    // 32: syncagent.v1.FileUse
-	(*MirrorActivity)(nil),             // 33: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 34: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 35: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 36: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 37: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 38: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 39: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 40: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 41: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 42: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 43: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 44: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 45: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 46: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 47: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 48: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 49: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 50: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 51: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 52: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 53: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 54: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 55: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 56: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 57: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 58: syncagent.v1.Index
-	(*Alarm)(nil),                      // 59: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 60: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 61: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 62: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 63: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 64: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 65: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 66: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 67: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 68: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 69: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 70: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 71: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 72: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 73: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 74: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 75: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 76: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 77: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 78: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 79: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 80: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 81: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 82: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 83: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 84: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 85: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 86: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 87: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 88: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 89: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 90: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 91: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 92: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 93: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 94: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 95: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 96: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 97: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 98: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 99: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 100: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 101: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 102: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 103: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 104: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 105: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 106: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 107: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 108: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 109: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 110: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 111: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 112: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 113: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 114: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 115: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 116: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 117: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 118: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 119: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 120: syncagent.v1.Host
-	(*HostReport)(nil),                 // 121: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 122: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 123: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 124: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 125: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 126: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 127: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 128: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 129: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 130: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 131: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 132: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 133: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 134: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 135: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 136: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 137: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 138: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 139: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 140: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 141: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 142: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 143: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 144: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 145: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 146: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 147: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 148: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 149: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 150: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 151: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 152: syncagent.v1.LockRequest
-	(*LockAnswer)(nil),                 // 153: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 154: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 155: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 156: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 157: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 158: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 159: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 160: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 161: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 162: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 163: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 164: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 165: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 166: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 167: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 168: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 169: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 170: syncagent.v1.WaitingHost
-	nil,                                // 171: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 172: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 173: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 174: syncagent.v1.KnownResponse.Answer
-	nil,                                // 175: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 176: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 177: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 178: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 179: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 180: google.protobuf.MethodOptions
+	(PathMode_State)(0),                // 10: syncagent.v1.PathMode.State
+	(Verdict_Result)(0),                // 11: syncagent.v1.Verdict.Result
+	(MirrorHold_Kind)(0),               // 12: syncagent.v1.MirrorHold.Kind
+	(WaveAnswer_Kind)(0),               // 13: syncagent.v1.WaveAnswer.Kind
+	(LockRequest_Need)(0),              // 14: syncagent.v1.LockRequest.Need
+	(*Rule)(nil),                       // 15: syncagent.v1.Rule
+	(*Entry)(nil),                      // 16: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 17: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 18: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 19: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 20: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 21: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 22: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 23: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 24: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 25: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 26: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 27: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 28: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 29: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 30: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 31: syncagent.v1.HostProgress
+	(*FileUses)(nil),                   // 32: syncagent.v1.FileUses
+	(*FileUse)(nil),                    // 33: syncagent.v1.FileUse
+	(*MirrorActivity)(nil),             // 34: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 35: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 36: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 37: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 38: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 39: syncagent.v1.ClockResponse
+	(*PathMode)(nil),                   // 40: syncagent.v1.PathMode
+	(*RelayRequest)(nil),               // 41: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 42: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 43: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 44: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 45: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 46: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 47: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 48: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 49: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 50: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 51: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 52: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 53: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 54: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 55: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 56: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 57: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 58: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 59: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 60: syncagent.v1.Index
+	(*Alarm)(nil),                      // 61: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 62: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 63: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 64: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 65: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 66: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 67: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 68: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 69: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 70: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 71: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 72: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 73: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 74: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 75: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 76: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 77: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 78: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 79: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 80: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 81: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 82: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 83: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 84: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 85: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 86: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 87: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 88: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 89: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 90: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 91: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 92: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 93: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 94: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 95: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 96: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 97: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 98: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 99: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 100: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 101: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 102: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 103: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 104: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 105: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 106: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 107: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 108: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 109: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 110: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 111: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 112: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 113: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 114: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 115: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 116: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 117: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 118: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 119: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 120: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 121: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 122: syncagent.v1.Host
+	(*HostReport)(nil),                 // 123: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 124: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 125: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 126: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 127: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 128: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 129: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 130: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 131: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 132: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 133: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 134: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 135: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 136: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 137: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 138: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 139: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 140: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 141: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 142: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 143: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 144: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 145: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 146: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 147: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 148: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 149: syncagent.v1.ReportMirrorRequest
+	(*HeldFiles)(nil),                  // 150: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 151: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 152: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 153: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 154: syncagent.v1.LockRequest
+	(*LockAnswer)(nil),                 // 155: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 156: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 157: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 158: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 159: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 160: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 161: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 162: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 163: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 164: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 165: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 166: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 167: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 168: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 169: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 170: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 171: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 172: syncagent.v1.WaitingHost
+	nil,                                // 173: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 174: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 175: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 176: syncagent.v1.KnownResponse.Answer
+	nil,                                // 177: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 178: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 179: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 180: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 181: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 182: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	178, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	178, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	178, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	179, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	16,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	17,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	18,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	19,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	23,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	20,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	110, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	15,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	171, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	172, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	173, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	174, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	179, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	180, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	180, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	180, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	181, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	20,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	24,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	112, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	173, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	174, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	175, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	176, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	181, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	30,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	33,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
-	31,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
-	32,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
+	34,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
+	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	179, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	30,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	115, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	40,  // 28: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	15,  // 29: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 30: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	15,  // 31: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	44,  // 32: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	50,  // 33: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 34: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	15,  // 35: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	59,  // 36: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	60,  // 37: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	61,  // 38: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	63,  // 39: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	58,  // 40: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	53,  // 41: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	59,  // 42: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	178, // 43: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	53,  // 44: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	178, // 45: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	62,  // 46: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	10,  // 47: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	60,  // 48: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	11,  // 49: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	73,  // 50: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	179, // 51: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	178, // 52: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	89,  // 53: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	92,  // 54: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	90,  // 55: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	91,  // 56: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	97,  // 57: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	92,  // 58: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	178, // 59: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	106, // 60: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	105, // 61: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	101, // 62: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	102, // 63: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	103, // 64: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	104, // 65: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	104, // 66: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	100, // 67: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	105, // 68: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	15,  // 69: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	15,  // 70: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	178, // 71: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	109, // 72: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	15,  // 73: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	113, // 74: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 75: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 76: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	16,  // 77: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	39,  // 78: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	115, // 79: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	15,  // 80: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	179, // 81: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	120, // 82: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 83: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	121, // 84: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 85: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	178, // 86: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	59,  // 87: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	170, // 88: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	145, // 89: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	144, // 90: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	123, // 91: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	175, // 92: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	142, // 93: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	122, // 94: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	178, // 95: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	158, // 96: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	143, // 97: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	141, // 98: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	125, // 99: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	127, // 100: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	128, // 101: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	146, // 102: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	129, // 103: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	132, // 104: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	15,  // 105: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	141, // 106: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	139, // 107: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	140, // 108: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	176, // 109: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	12,  // 110: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	146, // 111: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	158, // 112: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	129, // 113: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	126, // 114: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	33,  // 115: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	31,  // 116: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	61,  // 117: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	63,  // 118: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	167, // 119: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	165, // 120: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	158, // 121: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	158, // 122: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	151, // 123: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	158, // 124: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	149, // 125: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	148, // 126: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	177, // 127: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	150, // 128: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	62,  // 129: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	62,  // 130: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	158, // 131: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	158, // 132: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	157, // 133: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	154, // 134: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	152, // 135: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	13,  // 136: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	156, // 137: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	156, // 138: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	156, // 139: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	158, // 140: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	166, // 141: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	161, // 142: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	159, // 143: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	158, // 144: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	157, // 145: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	155, // 146: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	159, // 147: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	158, // 148: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	153, // 149: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	70,  // 150: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	162, // 151: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	158, // 152: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	73,  // 153: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	71,  // 154: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	110, // 155: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	164, // 156: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	163, // 157: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	62,  // 158: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	62,  // 159: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	170, // 160: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	178, // 161: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	15,  // 162: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	178, // 163: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	178, // 164: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	180, // 165: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	14,  // 166: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	16,  // 167: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	41,  // 168: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	43,  // 169: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	46,  // 170: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	17,  // 171: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	19,  // 172: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	48,  // 173: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	24,  // 174: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	28,  // 175: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	36,  // 176: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	37,  // 177: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	39,  // 178: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	114, // 179: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	116, // 180: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	34,  // 181: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	26,  // 182: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	51,  // 183: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	64,  // 184: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	66,  // 185: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	68,  // 186: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	75,  // 187: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	79,  // 188: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	72,  // 189: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	111, // 190: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	81,  // 191: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	83,  // 192: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	85,  // 193: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	70,  // 194: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	147, // 195: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	21,  // 196: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	54,  // 197: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	56,  // 198: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	118, // 199: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	168, // 200: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	77,  // 201: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	87,  // 202: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	93,  // 203: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	95,  // 204: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	98,  // 205: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	107, // 206: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	130, // 207: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	133, // 208: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	135, // 209: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	137, // 210: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	20,  // 211: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	42,  // 212: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	45,  // 213: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	47,  // 214: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	20,  // 215: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	20,  // 216: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	49,  // 217: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	25,  // 218: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	29,  // 219: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	20,  // 220: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	38,  // 221: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	20,  // 222: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	20,  // 223: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	117, // 224: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	35,  // 225: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	27,  // 226: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	52,  // 227: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	65,  // 228: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	67,  // 229: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	69,  // 230: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	76,  // 231: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	80,  // 232: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	74,  // 233: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	112, // 234: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	82,  // 235: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	84,  // 236: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	86,  // 237: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	71,  // 238: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	160, // 239: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	22,  // 240: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	55,  // 241: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	57,  // 242: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	119, // 243: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	169, // 244: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	78,  // 245: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	88,  // 246: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	94,  // 247: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	96,  // 248: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	99,  // 249: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	108, // 250: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	131, // 251: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	134, // 252: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	136, // 253: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	138, // 254: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	211, // [211:255] is the sub-list for method output_type
-	167, // [167:211] is the sub-list for method input_type
-	166, // [166:167] is the sub-list for extension type_name
-	165, // [165:166] is the sub-list for extension extendee
-	0,   // [0:165] is the sub-list for field type_name
+	181, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	117, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
+	10,  // 29: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
+	42,  // 30: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	16,  // 31: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 32: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	16,  // 33: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	46,  // 34: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	52,  // 35: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 36: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	16,  // 37: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	61,  // 38: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	62,  // 39: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	63,  // 40: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	65,  // 41: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	60,  // 42: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	180, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	55,  // 46: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	180, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	64,  // 48: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	11,  // 49: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	62,  // 50: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	12,  // 51: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	75,  // 52: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	181, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	180, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	180, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	104, // 65: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	105, // 66: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	106, // 67: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	106, // 68: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	102, // 69: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	180, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	111, // 74: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	16,  // 75: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	115, // 76: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 77: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 78: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	17,  // 79: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	41,  // 80: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	117, // 81: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	16,  // 82: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	181, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	122, // 84: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 85: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	123, // 86: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 87: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	180, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	61,  // 89: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	172, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	147, // 91: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	146, // 92: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	125, // 93: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	177, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	144, // 95: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	124, // 96: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	40,  // 97: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	180, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	160, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	145, // 100: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	143, // 101: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	127, // 102: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	129, // 103: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	130, // 104: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	148, // 105: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	131, // 106: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	134, // 107: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 108: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	143, // 109: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	141, // 110: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	142, // 111: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	178, // 112: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 113: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	148, // 114: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	160, // 115: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	131, // 116: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	128, // 117: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	34,  // 118: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 119: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	63,  // 120: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	65,  // 121: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	169, // 122: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	167, // 123: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	160, // 124: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	160, // 125: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	153, // 126: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	160, // 127: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	151, // 128: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	150, // 129: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	179, // 130: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	152, // 131: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 132: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 133: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	160, // 134: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	160, // 135: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	159, // 136: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	156, // 137: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	154, // 138: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 139: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	158, // 140: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	158, // 141: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	158, // 142: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	160, // 143: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	168, // 144: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	163, // 145: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	161, // 146: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	160, // 147: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	159, // 148: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	157, // 149: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	161, // 150: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	160, // 151: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	155, // 152: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 153: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	164, // 154: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	160, // 155: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 156: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 157: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	112, // 158: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	166, // 159: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	165, // 160: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 161: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 162: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	172, // 163: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	180, // 164: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 165: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	180, // 166: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	180, // 167: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	182, // 168: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 169: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 170: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 171: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 172: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 173: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 174: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 175: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 176: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 177: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 178: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 179: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 180: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 181: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	116, // 182: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	118, // 183: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 184: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 185: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 186: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 187: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 188: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 189: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 190: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 191: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 192: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	113, // 193: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 194: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 195: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 196: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 197: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	149, // 198: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 199: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 200: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 201: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	120, // 202: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	170, // 203: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	79,  // 204: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 205: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 206: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 207: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 208: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	109, // 209: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	132, // 210: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	135, // 211: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	137, // 212: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	139, // 213: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 214: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 215: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 216: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 217: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 218: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 219: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 220: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 221: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 222: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 223: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 224: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 225: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 226: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	119, // 227: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 228: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 229: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 230: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 231: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 232: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 233: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 234: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 235: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 236: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	114, // 237: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 238: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 239: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 240: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 241: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	162, // 242: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 243: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 244: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 245: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	121, // 246: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	171, // 247: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	80,  // 248: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 249: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 250: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 251: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 252: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	110, // 253: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	133, // 254: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	136, // 255: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	138, // 256: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	140, // 257: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	214, // [214:258] is the sub-list for method output_type
+	170, // [170:214] is the sub-list for method input_type
+	169, // [169:170] is the sub-list for extension type_name
+	168, // [168:169] is the sub-list for extension extendee
+	0,   // [0:168] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -15401,16 +15567,16 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[46].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[49].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[100].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[101].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      14,
-			NumMessages:   164,
+			NumEnums:      15,
+			NumMessages:   165,
 			NumExtensions: 1,
 			NumServices:   10,
 		},

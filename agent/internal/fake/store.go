@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 // Store is a kv.Store: a map with a log of events. Tests may set its fields, under Mu once other goroutines use it.
@@ -377,12 +378,14 @@ func (f *Store) HLCFor([]string) (record.HLC, error) {
 }
 
 // ModesOf implements kv.Store.
-func (f *Store) ModesOf(paths []string) ([]uint16, error) {
+func (f *Store) ModesOf(_ context.Context, paths []string) ([]filemode.Before, error) {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	modes := make([]uint16, len(paths))
+	modes := make([]filemode.Before, len(paths))
 	for i, path := range paths {
-		modes[i] = f.Items[path].Mode
+		if item, found := f.Items[path]; found {
+			modes[i] = filemode.Before{State: filemode.Present, Mode: item.Mode}
+		}
 	}
 	return modes, nil
 }

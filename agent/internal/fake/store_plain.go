@@ -25,9 +25,6 @@ func (*Store) AnyIncoming() bool { return false }
 // IncomingBelow implements kv.Store.
 func (*Store) IncomingBelow(string) ([]crdtstore.Incoming, error) { return nil, nil }
 
-// UnknownModes implements kv.Store.
-func (*Store) UnknownModes([]string) ([]string, error) { return nil, nil }
-
 // PublishOrder implements kv.Store.
 func (*Store) PublishOrder(context.Context, *record.Write) error { return errors.ErrUnsupported }
 

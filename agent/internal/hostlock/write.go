@@ -28,7 +28,7 @@ func (w *writer) write(ctx context.Context, path string, v restartlock.Value) (r
 	if err := w.ledger.prepareWrite(); err != nil {
 		return record.Version{}, err
 	}
-	return w.store.Write(ctx, []crdtstore.Op{{Path: path, Value: []byte(v.String())}})
+	return w.store.Write(ctx, []crdtstore.Op{{Path: path, Value: []byte(v.String()), Mode: crdtstore.NoMode}})
 }
 
 // withdraw deletes this host's values for a lock that it no longer needs. If all are deleted, the ledger forgets the lock, unless a mirror

@@ -82,7 +82,7 @@ func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Rea
 		}
 		defer ops[0].Upload.Close()
 	}
-	warnings := d.service.Warnings(access.WithCaller(ctx, access.AsAgent("agent")), ops)
+	warnings := d.service.Warnings(ops)
 	v, err := d.service.Store.Write(ctx, ops)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ var storeErrors = []struct {
 	{crdtstore.ErrNoPolicy, api.CodeNoPolicy},
 	{crdtstore.ErrDenied, api.CodeDenied},
 	{crdtstore.ErrPrecondition, api.CodePrecondition},
+	{crdtstore.ErrModeUnknown, api.CodeModeUnknown},
 	{crdtstore.ErrTooLarge, api.CodeTooLarge},
 	{crdtstore.ErrClock, api.CodeClock},
 	{crdtstore.ErrFormat, api.CodeOldVersion},

@@ -63,7 +63,7 @@ func mayBePart(ops []crdtstore.Op) bool {
 }
 
 func (s *Service) write(ctx context.Context, ops []crdtstore.Op) (*apiv1.WriteResponse, error) {
-	warnings := s.Warnings(ctx, ops)
+	warnings := s.Warnings(ops)
 	v, err := s.Commit(ctx, ops)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 // Clock and Relay are for clients that sign their writes themselves. This agent judges a write by its author's rights, and can
@@ -38,18 +39,26 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 		return nil, err
 	}
 	answer := &apiv1.ClockResponse{Hlc: hlc.String(), Network: s.Network.String(), SignsFor: s.signsFor(ctx)}
-	if r.Msg.GetPermit() == nil {
+	withStates := r.Header().Get(api.ModesHeader) != ""
+	switch {
+	case r.Msg.GetPermit() != nil:
+		if err := s.permitted(r.Msg.GetPermit(), r.Msg.GetPaths()...); err != nil {
+			return nil, err
+		}
+		if err := s.checkKnowsModes(ctx, r.Msg); err != nil {
+			return nil, err
+		}
+	case !withStates || !r.Msg.GetCheckRights():
 		return connect.NewResponse(answer), nil
 	}
-	if err := s.permitted(r.Msg.GetPermit(), r.Msg.GetPaths()...); err != nil {
-		return nil, err
-	}
-	if err := s.checkKnowsModes(ctx, r.Msg); err != nil {
-		return nil, err
-	}
-	modes, err := s.Store.ModesOf(r.Msg.GetPaths())
-	for _, mode := range modes {
-		answer.Modes = append(answer.Modes, uint32(mode))
+	modes, err := s.Store.ModesOf(ctx, r.Msg.GetPaths())
+	for i, before := range modes {
+		answer.Modes = append(answer.Modes, uint32(before.Mode))
+		if withStates {
+			answer.PathModes = append(answer.PathModes, api.PathModeOf(before))
+		} else if before.State == filemode.Unknown {
+			return nil, api.ModeUnknown(r.Msg.GetPaths()[i])
+		}
 	}
 	return Respond(answer, err)
 }
@@ -78,7 +87,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 		if err := CheckWritable(e.Path); err != nil {
 			return nil, err
 		}
-		changes = append(changes, crdtstore.Op{Path: e.Path, Delete: e.Kind == record.KindDelete, Mode: e.Mode})
+		changes = append(changes, crdtstore.Op{Path: e.Path, Delete: e.Kind == record.KindDelete})
 		if len(r.Msg.GetConditions()) > 0 {
 			op, err := s.condition(ctx, w.Author, e.Path, r.Msg.GetConditions()[i])
 			if err != nil {
@@ -87,7 +96,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 			conditions = append(conditions, op)
 		}
 	}
-	warnings := s.Warnings(ctx, changes)
+	warnings := s.Warnings(changes)
 	v, err := s.Store.RelayIf(ctx, w, r.Msg.GetEntries(), conditions)
 	if errors.Is(err, record.ErrFormat) {
 		return nil, BadRequest("write: %v", err)

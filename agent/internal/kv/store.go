@@ -9,6 +9,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/filemode"
 )
 
 // Store is the part of a crdtstore.Store that the API uses; see there for the methods. Package fake has one in memory. It is safe
@@ -18,8 +19,7 @@ type Store interface {
 	WriteEach(ctx context.Context, writes [][]crdtstore.Op) []crdtstore.Written
 	RelayIf(ctx context.Context, w *record.Write, entries [][]byte, conditions []crdtstore.Op) (record.Version, error)
 	HLCFor(paths []string) (record.HLC, error)
-	ModesOf(paths []string) ([]uint16, error)
-	UnknownModes(paths []string) ([]string, error)
+	ModesOf(ctx context.Context, paths []string) ([]filemode.Before, error)
 	Upload(ctx context.Context, path string, r io.Reader) (*crdtstore.Upload, error)
 	Reuse(i *crdtstore.Item) (*crdtstore.Upload, error)
 	Content(i *crdtstore.Item) io.ReadCloser

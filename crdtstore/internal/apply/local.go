@@ -147,26 +147,3 @@ func (t *Turn) publish() error {
 	}
 	return nil
 }
-
-// setMode sets the mode of a put to the one that its path has, unless the operation names one. The turn does this, not
-// the caller, since the mode may have changed in between.
-func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) error {
-	if op.Delete || op.Mode != 0 && !op.Narrow {
-		return nil
-	}
-	last, known, err := view.LastMode(p.slots, r, t.read)
-	if err == nil && !known && !p.whole {
-		_, err = t.path(p.key, true)
-		if err == nil {
-			last, _, err = view.LastMode(p.slots, r, t.read)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if mode := op.ModeAfter(last); mode != made.Mode {
-		made.Mode = mode
-		made.encode()
-	}
-	return nil
-}

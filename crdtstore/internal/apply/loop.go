@@ -63,6 +63,7 @@ type Config struct {
 	Alarm  func(code, message string)
 
 	FirstSync  *firstsync.State
+	AsksModes  bool          // the store asks other hosts after ErrAskMode
 	Admissions *logburst.Log // nil: they are not logged
 
 	Network    record.NetworkID

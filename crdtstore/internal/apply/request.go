@@ -8,6 +8,7 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 // Op is one change of a write.
@@ -17,7 +18,7 @@ type Op struct {
 	Value  []byte         // at most record.MaxInlineValue bytes
 	Upload *chunks.Upload // in place of Value: of any size; must stay open until Write returns
 	// Mode holds permission bits. With 0 the path keeps the bits that it has, or had before it was deleted or expired, so
-	// that a key that is renewed keeps its mode. NoMode removes them.
+	// that a key that is renewed keeps its mode. NoMode removes them. A private key at a new path gets 0600; see filemode.Decide.
 	Mode    uint16
 	Expires time.Time
 	// IfVersion, when not nil, must be the version this agent shows for the path; the zero version means "not there".
@@ -30,29 +31,12 @@ type Op struct {
 	Mirrored bool
 	// Narrow keeps the path's mode if Mode would let more users read or write the mirrored file.
 	Narrow bool
+	// Before is set by the store: what other hosts have said of the path's mode.
+	Before *filemode.Before
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
 	Past bool
 	// Complete, in the first operation of a write, says that no other write belongs with it: see record.HLC.Complete.
 	Complete bool
-}
-
-// NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
-const NoMode = 0xffff
-
-// ModeAfter returns the permission bits after the operation, for a path whose last ones are given.
-func (op *Op) ModeAfter(last uint16) uint16 {
-	const others = 0o066 // read and write; execute lets nobody see more
-	mode := op.Mode
-	if mode == NoMode {
-		mode = 0o644 // what mirrors use then
-	}
-	switch {
-	case op.Mode == 0, op.Narrow && mode&^last&others != 0:
-		return last
-	case op.Mode == NoMode:
-		return 0
-	}
-	return op.Mode
 }
 
 // Write is a caller that waits for its write. The caller's goroutine has done everything that needs no rows.
@@ -76,6 +60,7 @@ type madeEntry struct {
 	*record.Entry
 	bytes []byte
 	slot  record.Slot
+	mode  filemode.Write
 }
 
 func (m *madeEntry) encode() { m.bytes, m.slot.Entry = m.Encode(), m.ID() }
@@ -91,7 +76,7 @@ func (l *Loop) NewWrite(ops []Op) (*Write, error) {
 		if err != nil {
 			return nil, err
 		}
-		req.made[i] = madeEntry{Entry: e, slot: record.Slot{Tags: l.Network.Tags(e.Path)}}
+		req.made[i] = madeEntry{Entry: e, slot: record.Slot{Tags: l.Network.Tags(e.Path)}, mode: ops[i].modeWrite()}
 		req.made[i].encode()
 		if u := ops[i].Upload; u != nil {
 			req.pins = append(req.pins, u.Pins...)
@@ -141,7 +126,10 @@ func checkOps(ops []Op) error {
 
 // entry makes the entry for an operation.
 func (l *Loop) entry(op *Op) (*record.Entry, error) {
-	e := &record.Entry{Kind: record.KindPut, Mode: op.ModeAfter(0), Path: op.Path, Value: op.Value}
+	e := &record.Entry{Kind: record.KindPut, Path: op.Path, Value: op.Value}
+	if op.Mode != NoMode {
+		e.Mode = op.Mode
+	}
 	if u := op.Upload; u != nil {
 		e.Value = u.Value
 		if u.List.Size > 0 {
@@ -188,7 +176,7 @@ func (l *Loop) NewRelay(w *record.Write, entries [][]byte, conditions []Op) (*Wr
 		}
 		l, _ := e.Chunks()
 		req.pins = append(req.pins, chunks.Refs(w.Slots[i].PathKey(), l.Chunks)...)
-		req.made[i] = madeEntry{e, data, w.Slots[i]}
+		req.made[i] = madeEntry{Entry: e, bytes: data, slot: w.Slots[i]}
 	}
 	return l.pin(req)
 }

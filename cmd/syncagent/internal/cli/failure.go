@@ -38,6 +38,7 @@ var exitCodes = map[api.Code]int{
 	api.CodeUnreachable:  ExitUnreachable,
 	api.CodeStopping:     ExitUnreachable,
 	api.CodePrecondition: ExitPrecondition,
+	api.CodeModeUnknown:  ExitPrecondition,
 	"held":               ExitPrecondition,
 	"taken_back":         ExitPrecondition,
 	"would_lose":         ExitPrecondition,

@@ -9,8 +9,9 @@ import (
 
 // warnings collects what the agent says about the puts of a command, so that a million of them cost one message.
 type warnings struct {
-	modeUnknown, noReader namedPaths
-	notSynced             bool
+	modeUnknown namedPaths // only from an agent of 0.9.0; later ones refuse such a put
+	noReader    namedPaths
+	notSynced   bool
 }
 
 func (w *warnings) add(r *apiv1.WriteResponse, ops []*apiv1.Op) {

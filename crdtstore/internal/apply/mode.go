@@ -1,0 +1,86 @@
+package apply
+
+import (
+	"errors"
+	"fmt"
+
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
+)
+
+// NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
+const NoMode = 0xffff
+
+// ErrAskMode refuses a write until Op.Before is set: other hosts may know the mode that a put keeps.
+var ErrAskMode = errors.New("the mode of the version before is not known here")
+
+// KeepsMode reports whether the result of the operation depends on the mode that its path has.
+func (op *Op) KeepsMode() bool { return !op.Delete && (op.Mode == 0 || op.Narrow) }
+
+// modeWrite returns what the operation says about its mode.
+func (op *Op) modeWrite() filemode.Write {
+	w := filemode.Write{Named: op.Mode != 0, Narrow: op.Narrow}
+	if op.Mode != NoMode {
+		w.Mode = op.Mode
+	}
+	if !w.Named && !op.Past {
+		w.Key = filemode.HasKey(op.Value) || (op.Upload != nil && op.Upload.Key.Found)
+	}
+	return w
+}
+
+// setMode gives a put that names no mode the one that follows from its path. The turn does this, not the caller, since the mode may
+// have changed in between.
+func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) error {
+	if !op.KeepsMode() {
+		return nil
+	}
+	in, err := t.inherit(p, *r)
+	if err != nil {
+		return err
+	}
+	_, _, ofRollout := record.CutRollout(op.Path)
+	noFile := op.Past || ofRollout || record.Reserved(op.Path)
+	switch {
+	case noFile, !t.loop.AsksModes:
+		if in.Ask {
+			in.Mode, _, err = view.LastMode(p.slots, r, t.read)
+		}
+		if in.State != filemode.Present {
+			in.State = filemode.Absent
+		}
+	case in.Final():
+	case op.Before == nil:
+		return ErrAskMode
+	default:
+		in.Before = *op.Before
+	}
+	if err != nil {
+		return err
+	}
+	d := filemode.Decide(made.mode, in.Before)
+	if d.Refusal != filemode.Accepted {
+		return fmt.Errorf("%s: %w", op.Path, filemode.ErrUnknown)
+	}
+	if d.Mode != made.Mode {
+		made.Mode = d.Mode
+		made.encode()
+	}
+	return nil
+}
+
+// inherit is view.Inherit. It loads the whole path only if its highest slots do not give the answer.
+func (t *Turn) inherit(p *pathState, r view.Rules) (view.Inherited, error) {
+	r.Unsynced = t.loop.FirstSync.Pending()
+	r.Unobtainable = t.loop.Unobtainable(t.policy)
+	floor, _ := t.erased.Items.Floor(p.key)
+	in, err := view.Inherit(p.slots, &r, t.read, !floor.IsZero())
+	if err != nil || p.whole || (in.Found && !in.Ask) {
+		return in, err
+	}
+	if _, err := t.path(p.key, true); err != nil {
+		return in, err
+	}
+	return view.Inherit(p.slots, &r, t.read, !floor.IsZero())
+}
