@@ -26,8 +26,8 @@ const (
 )
 
 type options struct {
-	recursive, dryRun, yes bool
-	adminKey               string
+	recursive, dryRun, yes, force bool
+	adminKey                      string
 }
 
 // Erase returns the command `syncagent erase`.
@@ -57,6 +57,7 @@ It skips ephemeral hosts that have stopped, and names them.`,
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "erase at all paths at and below the prefix")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "sign nothing: list the versions, or check an earlier erasure")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "erase even if this host knows no version of the path")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }
@@ -73,6 +74,11 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 	p, err := askPlan(ctx, env, network.ID, path, o.recursive)
 	if err != nil {
 		return err
+	}
+	if p.isUnknown() && !o.force {
+		printResult(env, p, false, &answers{})
+		return api.Errorf(api.CodeNotFound, "this host knows no version of %s, so nothing was erased", path).
+			WithHint("check the spelling; if the path has left the history, add -f: its bytes may still be on the disks")
 	}
 	signs := len(p.newItems) > 0 && !o.dryRun
 	var admin *hostcmd.Admin
