@@ -33,6 +33,8 @@ group @conf web4
 @conf /conf read
 cn:grafana /certs read
 `
+	// narrowly accepts a backup of what the host may read.
+	narrowly  = " $(case HERE in web2) echo --partial;; web3) echo --covers /certs;; web4) echo --covers /conf;; esac)"
 	withKey   = " --admin-key /safe/admin.key"
 	servesTLS = `cd /etc/syncagent; syncagent cert server --dir .; chgrp syncagent server.key; chmod 640 server.key; ` +
 		`sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; ` +
@@ -200,7 +202,7 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 	)
 	n := newNarrowNetwork(t)
 	n.typeOnEach(
-		procedure{name: "a nightly backup", typed: `here: echo '* * * * * root syncagent backup /var/backups/syncagent-day$(date +\%u)' >/etc/cron.d/syncagent-backup`},
+		procedure{name: "a nightly backup", typed: `here: echo '* * * * * root syncagent backup /var/backups/syncagent-day$(date +\%u)` + narrowly + `' >/etc/cron.d/syncagent-backup`},
 		procedure{
 			name: "restore a prefix", before: marksTime + "\n" + mistake,
 			typed: "here: syncagent ls --deleted -l /conf; syncagent restore /conf --at $(cat was) --dry-run; syncagent restore /conf --at $(cat was) -y",
@@ -211,9 +213,10 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 			typed: `here: syncagent history /certs/key -o json >versions; v=$(sed -n 2p versions | grep -o '"version":"[^"]*' | cut -d '"' -f 4); ` +
 				"syncagent get /certs/key $v; syncagent restore /certs/key $v",
 		},
+		procedure{name: "a whole backup", typed: "here: syncagent backup whole"},
 		procedure{
 			name: "make and check a backup", before: "all: echo " + key.String() + " >key.txt",
-			typed: "here: syncagent backup mine; syncagent backup mine.age --recipient " + key.Recipient().String() + "\n" +
+			typed: "here: syncagent backup mine" + narrowly + "; syncagent backup mine.age --recipient " + key.Recipient().String() + narrowly + "\n" +
 				"here: syncagent restore-backup --dry-run mine; syncagent restore-backup --dry-run mine.age --identity key.txt",
 		},
 		procedure{
@@ -225,9 +228,9 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 			typed: "here: rm -rf old; syncagent export /conf old/ --backup /safe/backup\n" + importsOld,
 		},
 		procedure{
-			name: "a test copy", typed: "here: syncagent export / production.jsonl 2>said || { cat said; false; }; [ HERE = web1 ] || grep web1 said",
+			name: "a test copy", typed: "here: syncagent export / production.jsonl",
 			after: "lab: cp /mnt/HERE/root/root/production.jsonl /mnt/web5/root/root/\n" +
-				"web5: syncagent init --name test1; systemctl enable --now syncagent; [ HERE = web2 ] || syncagent import production.jsonl /; " + lost,
+				"web5: syncagent init --name test1; systemctl enable --now syncagent; syncagent import production.jsonl /; " + lost,
 		},
 		procedure{name: "reset the clock", typed: "here: syncagent doctor --reset-clock"},
 		procedure{
@@ -238,7 +241,7 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 		procedure{
 			name: "a damaged store", before: "here: systemctl stop syncagent; for f in /var/lib/syncagent/store/*.sst; do printf damage | dd of=$f bs=1 seek=40 conv=notrunc; done",
 			typed: "here: systemctl start syncagent\nweb2 soon: syncagent put /conf/a a --wait all\nweb1 soon: syncagent put /db/password p\n" +
-				"here soon: syncagent backup repaired\nhere: rm -rf /var/lib/syncagent/store.damaged-*; systemctl restart syncagent",
+				"here soon: syncagent backup repaired" + narrowly + "\nhere: rm -rf /var/lib/syncagent/store.damaged-*; systemctl restart syncagent",
 		},
 		procedure{name: "the backup of the night", typed: "here soon: syncagent restore-backup --dry-run $(ls -t /var/backups/syncagent-day? | head -n 1)"},
 	)
@@ -271,7 +274,7 @@ func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
 			typed: "web5: systemctl stop syncagent; rm /etc/syncagent/identity.key; sed -i 's/^name: .*/name: web5/' /etc/syncagent/syncagent.yaml\n" +
 				"web5: syncagent join TOKEN --name web5; systemctl start syncagent\n" + admitSpare,
 		},
-		procedure{name: "a backup in another place", typed: "here: syncagent backup backup\n" + everywhere},
+		procedure{name: "a backup in another place", typed: "here: syncagent backup backup" + narrowly + "\n" + everywhere},
 	)
 	for _, here := range narrowHosts[1:] {
 		n.must("this host is lost", here, "here: "+lost+"\nweb1: syncagent token"+withKey+`

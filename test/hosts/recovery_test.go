@@ -7,7 +7,7 @@ import (
 )
 
 func TestRecovery(t *testing.T) {
-	key, err := age.GenerateX25519Identity() //nolint:staticcheck // users have such keys
+	key, err := age.GenerateHybridIdentity() // its recipient is too long for a line of cron
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func TestRecovery(t *testing.T) {
 		example{begins: "web1$ syncagent restore", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /config/a | grep kept"},
 		example{begins: "web1$ syncagent ls --deleted", before: "web1: syncagent rm /config/a --wait all", then: "web2: syncagent get /config/a | grep kept"},
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},
-		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
+		example{begins: "echo age1...", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
 		example{begins: "syncagent restore-backup --dry-run", on: "web1", before: "web1: echo " + key.String() + " >key.txt"},
 		example{
 			begins: "web2$ install", with: confirmed, before: "web1: syncagent acl admit web2 --group @db\nweb2: syncagent id | awk 'NR == 1 {print $1}' >name; " + lost,

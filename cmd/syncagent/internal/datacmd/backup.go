@@ -22,6 +22,7 @@ import (
 
 type backupOptions struct {
 	recipients []string
+	covers     []string
 	partial    bool
 }
 
@@ -32,8 +33,8 @@ func Backup(env *cli.Env) *cobra.Command {
 		Use:        "backup FILE|-",
 		SuggestFor: []string{"snapshot", "dump", "save"},
 		Short:      "Back up everything this agent holds",
-		Long: `Back up all values that this agent may read, with their history and the policies, to one compressed
-file with mode 0600. "-" is standard output. Writes continue meanwhile.
+		Long: `Back up all values, with their history and the policies, to one compressed file with mode 0600.
+"-" is standard output. Writes continue meanwhile. It fails if this host may not read all values.
 
 The backup has no keys: keep copies of identity.key and admin.key elsewhere.`,
 		Example: `  # One file for each day
@@ -44,22 +45,10 @@ The backup has no keys: keep copies of identity.key and admin.key elsewhere.`,
 		Annotations: cli.Manual("recovery.md#back-up-the-data-and-the-admin-key"),
 		RunE:        cli.RunWith(env, runBackup, &o),
 	}
-	cmd.Flags().StringArrayVar(&o.recipients, "recipient", nil, "encrypt for the age recipient `AGE1...`; may be repeated")
+	cmd.Flags().StringArrayVar(&o.recipients, "recipient", nil, "encrypt for the age recipient `AGE1...`, or for those in @FILE; may be repeated")
+	addCoversFlag(cmd, &o.covers)
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that lacks values or is empty, and replace FILE with it")
 	return cmd
-}
-
-func parseRecipients(words []string) ([]age.Recipient, error) {
-	var to []age.Recipient
-	for _, w := range words {
-		r, err := age.ParseX25519Recipient(w) //nolint:staticcheck // users have such keys
-		if err != nil {
-			return nil, cli.Usagef("--recipient: want an age recipient, which begins with age1").
-				WithHint("age-keygen -o FILE makes an identity and prints its recipient")
-		}
-		to = append(to, r)
-	}
-	return to, nil
 }
 
 func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions) error {
@@ -67,7 +56,11 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	if name == "-" && env.Stdout.IsTerminal() {
 		return cli.Usagef("refusing to write a backup to a terminal: name a file, or use a pipe")
 	}
-	to, err := parseRecipients(o.recipients)
+	to, err := parseRecipients(env, o.recipients)
+	if err != nil {
+		return err
+	}
+	covers, err := cleanCovers("/", o.covers)
 	if err != nil {
 		return err
 	}
@@ -94,6 +87,9 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	last, size, err := copyBackup(env, stream, out, to)
 	damage := api.ErrorOf(stream.Err())
 	damaged := damage != nil && damage.Code == api.CodeCorrupt
+	if err == nil && !o.partial {
+		err = checkRights(last, covers, name)
+	}
 	if err == nil && replaces && !o.partial {
 		err = checkReplaces(name, last, stream.Err())
 	}
@@ -110,9 +106,6 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 		return err
 	}
 	warnLost(env, "the backup", last.GetLostPaths())
-	if last.GetNarrow() && !o.partial {
-		warnNarrow(env, "this host", last.GetReadablePrefixes(), last.GetWithheldPaths(), last.GetFullReaders())
-	}
 	switch {
 	case name != "-" && env.JSON():
 		cli.PrintJSON(env.Stdout, map[string]any{
@@ -145,7 +138,7 @@ func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.Backup
 		last = stream.Msg()
 		begins = append(begins, last.GetData()...)
 		if last.GetViewDigest() != "" && last.GetEntries() == 0 {
-			to = append(to, &emptyMark{})
+			to[0] = markingEmpty{to[0]}
 		}
 	}
 	counted := &countingWriter{w: w}

@@ -85,8 +85,19 @@ const (
 	maxMarkedEmpty = 16 << 20 // bytes of a backup that are kept in memory until its header is written; a larger one gets no mark
 )
 
-// Wrap implements age.Recipient. It does not use the key.
-func (*emptyMark) Wrap([]byte) ([]*age.Stanza, error) { return []*age.Stanza{{Type: emptyStanza}}, nil }
+// markingEmpty is a recipient that adds the mark to its own lines. As a recipient by itself, the mark would count as a classic one,
+// which age does not accept beside a post-quantum one.
+type markingEmpty struct{ age.Recipient }
+
+// WrapWithLabels implements age.RecipientWithLabels.
+func (m markingEmpty) WrapWithLabels(fileKey []byte) (header []*age.Stanza, labels []string, err error) {
+	if labelled, ok := m.Recipient.(age.RecipientWithLabels); ok {
+		header, labels, err = labelled.WrapWithLabels(fileKey)
+	} else {
+		header, err = m.Wrap(fileKey)
+	}
+	return append(header, &age.Stanza{Type: emptyStanza}), labels, err
+}
 
 // Unwrap implements age.Identity. It only looks for the mark.
 func (m *emptyMark) Unwrap(header []*age.Stanza) ([]byte, error) {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -28,6 +29,7 @@ import (
 
 type exportOptions struct {
 	format, backup, identity string
+	covers                   []string
 	partial, foreign         bool
 }
 
@@ -53,6 +55,7 @@ JSON lines (.json, .jsonl, or "-" for standard output). It is not a backup: it h
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")
 	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
+	addCoversFlag(cmd, &o.covers)
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "export the available values, even if they are only a part of PREFIX")
 	cmd.Flags().BoolVar(&o.foreign, "foreign", false, "accept a backup of another network, or of admins that this host does not trust")
 	env.CompleteFlag(cmd, "format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
@@ -97,18 +100,14 @@ type unlisted struct {
 	deletes bool         // some values were deleted, or have expired
 }
 
-// listAgent lists what the agent shows. Unless a part is enough, it fails before the first entry if values have not arrived.
-func listAgent(env *cli.Env, partial bool) lister {
+// listAgent lists what the agent shows. Unless a part is enough, it fails before the first entry if it would lack values.
+func listAgent(env *cli.Env, o exportOptions) lister {
 	return func(ctx context.Context, prefix string, values bool, fn func(*apiv1.Entry, io.Reader) error) error {
 		request := &apiv1.ListRequest{Prefix: prefix, Values: values}
-		switch {
-		case partial:
-		case values:
+		if !o.partial {
 			request.Check = apiv1.Check_CHECK_ALL
-		default: // one warning is enough, and the values follow
-			request.Check = apiv1.Check_CHECK_ARRIVED
 		}
-		judge := func(gaps *apiv1.Gaps) error { return judgeExport(env, request, gaps) }
+		judge := func(gaps *apiv1.Gaps) error { return judgeExport(ctx, env, request, gaps, o.covers) }
 		_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 			if !values || !e.GetLarge() {
 				return fn(e, bytes.NewReader(e.GetValue()))
@@ -167,7 +166,11 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	if err != nil {
 		return err
 	}
-	list, rest := listAgent(env, o.partial), unlisted{report: func() error { return nil }}
+	o.covers, err = cleanCovers(prefix, o.covers)
+	if err != nil {
+		return err
+	}
+	list, rest := listAgent(env, o), unlisted{report: func() error { return nil }}
 	if o.backup != "" {
 		list, err = listBackup(env, o, prefix, &rest)
 		if err != nil {
@@ -350,24 +353,43 @@ func emptyDir(name string) (*os.Root, error) {
 	return root, nil
 }
 
-// judgeExport fails an export that would lack values which this host may read, and warns if the policy hides some.
-func judgeExport(env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps) error {
+const narrowExport = "for a narrow export, name what it must have with --covers PREFIX"
+
+// judgeExport fails an export that would lack values. With covers, it accepts paths outside of them that the policy hides.
+func judgeExport(ctx context.Context, env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps, covers []string) error {
 	prefix := r.GetPrefix()
 	if e := api.ErrorOf(api.AwaitedError(prefix, gaps, true)); e != nil {
 		return e.WithHint("%s\n--partial exports what is here", e.Hint)
 	}
-	if r.GetCheck() == apiv1.Check_CHECK_ALL {
+	hidden := api.ErrorOf(api.HiddenError(prefix, gaps))
+	if hidden != nil && (len(covers) == 0 || slices.Contains(covers, prefix)) {
+		return api.Errorf(hidden.Code, "the export would be incomplete: %w", hidden).WithHint("%s\n%s", hidden.Hint, narrowExport)
+	}
+	if hidden != nil {
+		if err := checkReadable(ctx, env, covers); err != nil {
+			return err
+		}
+	}
+	if r.GetValues() { // an export may list the names first
 		warnLost(env, "the export", gaps.GetLost())
 	}
-	if hidden := api.HiddenError(prefix, gaps); hidden != nil && r.GetCheck() == apiv1.Check_CHECK_ALL {
-		env.Warn("the export may be incomplete: %v", hidden)
-		env.Hint("do not import it with --delete; --partial ends this warning")
-		if readers := gaps.GetReaders(); len(readers) > 0 {
-			env.Hint("a whole export comes from a host that may read all of %s: %s", prefix, strings.Join(readers, ", "))
+	return nil
+}
+
+// checkReadable returns an error if the policy hides paths at or below one of the prefixes.
+func checkReadable(ctx context.Context, env *cli.Env, prefixes []string) error {
+	for _, prefix := range prefixes {
+		request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
+		judge := func(gaps *apiv1.Gaps) error { return cmp.Or(api.HiddenError(prefix, gaps), errReadable) }
+		_, err := env.Agent().CheckedEntries(ctx, request, judge, func(*apiv1.Entry) error { return errReadable })
+		if !errors.Is(err, errReadable) {
+			return err
 		}
 	}
 	return nil
 }
+
+var errReadable = errors.New("the prefix is readable")
 
 // warnLost warns if an export or a backup does without versions that were given up.
 func warnLost(env *cli.Env, what string, paths int64) {

@@ -29,7 +29,7 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 	if err := checkOrigin(env, cfg, head, o.foreign); err != nil {
 		return nil, err
 	}
-	if err := checkCovered(head, prefix); err != nil && !o.partial {
+	if err := checkCovered(head, prefix, o.covers); err != nil && !o.partial {
 		return nil, err
 	}
 	if c := head.Head.Coverage; c != nil && !o.partial {
@@ -41,7 +41,7 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 			return err
 		}
 		defer b.Close()
-		if !o.partial {
+		if !o.partial && (len(o.covers) == 0 || b.Head.Coverage == nil) {
 			b.WholePrefix()
 		}
 		err = b.List(ctx, cfg, prefix, fn)
