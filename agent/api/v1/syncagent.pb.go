@@ -1788,7 +1788,9 @@ type HistoryRequest struct {
 	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Values  bool   `protobuf:"varint,4,opt,name=values,proto3" json:"values,omitempty"`
 	// Say by which hosts the writes of people came in. If there are any, the agent reads all its blocks for that.
-	Hosts         bool `protobuf:"varint,5,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Hosts bool `protobuf:"varint,5,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	// Only the versions below this one, to continue after an answer with more.
+	Before        string `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1856,6 +1858,13 @@ func (x *HistoryRequest) GetHosts() bool {
 		return x.Hosts
 	}
 	return false
+}
+
+func (x *HistoryRequest) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
 }
 
 type HistoryResponse struct {
@@ -13931,13 +13940,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vWriteResult\x127\n" +
 	"\awritten\x18\x01 \x01(\v2\x1b.syncagent.v1.WriteResponseH\x00R\awritten\x12/\n" +
 	"\x05error\x18\x02 \x01(\v2\x17.syncagent.v1.ErrorInfoH\x00R\x05errorB\b\n" +
-	"\x06result\"\x82\x01\n" +
+	"\x06result\"\x9a\x01\n" +
 	"\x0eHistoryRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x16\n" +
 	"\x06values\x18\x04 \x01(\bR\x06values\x12\x14\n" +
-	"\x05hosts\x18\x05 \x01(\bR\x05hosts\"\xce\x01\n" +
+	"\x05hosts\x18\x05 \x01(\bR\x05hosts\x12\x16\n" +
+	"\x06before\x18\x06 \x01(\tR\x06before\"\xce\x01\n" +
 	"\x0fHistoryResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12>\n" +

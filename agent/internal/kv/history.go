@@ -28,6 +28,10 @@ func (s *Service) History(ctx context.Context, r *connect.Request[apiv1.HistoryR
 	if err != nil {
 		return nil, err
 	}
+	before, _, err := record.ParseVersion(r.Msg.GetBefore())
+	if err != nil && r.Msg.GetBefore() != "" {
+		return nil, BadRequest("before: %v", err)
+	}
 	snap, err := s.readable(ctx, r.Msg.GetPath())
 	if err != nil {
 		return nil, err
@@ -40,7 +44,8 @@ func (s *Service) History(ctx context.Context, r *connect.Request[apiv1.HistoryR
 	out, l, size := &apiv1.HistoryResponse{}, Labels{Policy: s.Store.Policy()}, 0
 	var signed []crdtstore.Item // by people
 	for i := range items {
-		if only != nil && !only.Matches(items[i].Version) {
+		listedAlready := r.Msg.GetBefore() != "" && items[i].Version.Compare(before) >= 0
+		if listedAlready || (only != nil && !only.Matches(items[i].Version)) {
 			continue
 		}
 		if len(out.Entries) == limit || size > record.MaxWriteBytes {
@@ -85,7 +90,7 @@ func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
 }
 
 // Restore writes the value of an earlier version again, as a new version. The old mode comes back too, unless it would let more users
-// read the value than the current mode does. The old expiry does not come back, because it may have passed.
+// read the value than the current mode does. The value keeps its expiry.
 func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	path := r.Msg.GetPath()
 	if r.Msg.GetVersion() == "" {
@@ -105,6 +110,7 @@ func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreR
 		return nil, err
 	}
 	op.Value, op.Mode = item.Value, item.Mode // no mode says nothing of now
+	op.Expires = item.Expires
 	if item.Chunks != nil {
 		op.Upload, err = s.Store.Reuse(&item)
 		if err != nil {

@@ -2,8 +2,10 @@ package kv_test
 
 import (
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -20,7 +22,8 @@ func TestHistoryAndRestore(t *testing.T) {
 	dropped := record.Version{HLC: 1}
 	store.Events = append(store.Events, crdtstore.Event{Item: crdtstore.Item{Path: "/p", Version: dropped, Size: -1}})
 	mode := uint32(0o600)
-	first, err := s.Put(ctx, connect.NewRequest(&apiv1.PutRequest{Path: "/p", Value: []byte("one"), Mode: &mode}))
+	ttl := &apiv1.PutRequest_Ttl{Ttl: durationpb.New(time.Hour)}
+	first, err := s.Put(ctx, connect.NewRequest(&apiv1.PutRequest{Path: "/p", Value: []byte("one"), Mode: &mode, Expiry: ttl}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +48,10 @@ func TestHistoryAndRestore(t *testing.T) {
 	if err != nil || len(h.Msg.GetEntries()) != 2 || !h.Msg.GetMore() {
 		t.Errorf("two versions: %v, %v", h, err)
 	}
+	h, err = s.History(ctx, connect.NewRequest(&apiv1.HistoryRequest{Path: "/p", Before: e[1].GetVersion()}))
+	if err != nil || len(h.Msg.GetEntries()) != 1 || !h.Msg.GetEntries()[0].GetDropped() {
+		t.Errorf("the rest: %v, %v", h, err)
+	}
 
 	for _, tc := range []struct {
 		version, ifVersion string
@@ -65,7 +72,7 @@ func TestHistoryAndRestore(t *testing.T) {
 			t.Errorf("restore %s %s: %v, want %s", tc.path, tc.version, err, tc.want)
 		}
 	}
-	for _, r := range []*apiv1.HistoryRequest{{Path: "/denied/p"}, {Path: "/nope"}, {Path: "/p", Limit: -1}, {Path: "/p", Limit: 1001}, {Path: "/p", Version: "x"}} {
+	for _, r := range []*apiv1.HistoryRequest{{Path: "/denied/p"}, {Path: "/nope"}, {Path: "/p", Limit: -1}, {Path: "/p", Limit: 1001}, {Path: "/p", Version: "x"}, {Path: "/p", Before: "x"}} {
 		if _, err := s.History(ctx, connect.NewRequest(r)); err == nil {
 			t.Errorf("history of %v: no error", r)
 		}
@@ -75,7 +82,7 @@ func TestHistoryAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := s.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: "/p"}))
-	if err != nil || string(got.Msg.GetEntry().GetValue()) != "one" || got.Msg.GetEntry().GetMode() != mode {
+	if err != nil || string(got.Msg.GetEntry().GetValue()) != "one" || got.Msg.GetEntry().GetMode() != mode || got.Msg.GetEntry().GetExpires() == nil {
 		t.Errorf("restored %v, %v", got, err)
 	}
 }
