@@ -186,9 +186,9 @@ func (n *Snapshot) pastItem(path string, s *view.Slot, value bool) (Item, error)
 	return n.itemOf(path, s, value)
 }
 
-// sameContent reports whether files made of two versions are the same, and stay so: a value that was for good must not expire now.
+// sameContent reports whether files made of two versions are the same, and stay so: both expire, or neither does. A later expiry is a renewal.
 func sameContent(then, now *Item) bool {
-	if then.Size < 0 || then.Deleted != now.Deleted || then.Expires.IsZero() && !now.Expires.IsZero() {
+	if then.Size < 0 || then.Deleted != now.Deleted || then.Expires.IsZero() != now.Expires.IsZero() {
 		return false
 	}
 	return then.Mode == now.Mode && bytes.Equal(then.Value, now.Value) && slices.Equal(then.Chunks, now.Chunks)

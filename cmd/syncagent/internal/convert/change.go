@@ -18,6 +18,7 @@ type Change struct {
 	ValueBase64 []byte  `json:"value_base64"`
 	Mode        string  `json:"mode"`
 	TTL         *string `json:"ttl"`
+	Expires     *string `json:"expires"`
 	IfVersion   *string `json:"if_version"`
 	IfAbsent    bool    `json:"if_absent"`
 }

@@ -16,6 +16,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"time"
 
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
@@ -29,6 +30,7 @@ type Value struct {
 	LeftOut error     // set: why this cannot be a value; there is no content
 	Remark  string    // set: what this is, if it holds nothing that anybody misses; there is no content
 	Warning string    // set: why the content may not be what was meant
+	Expires time.Time // zero: never
 
 	Mode    *uint32     // permission bits that were chosen for the value
 	Chosen  bool        // the user has given Mode, so nothing else counts

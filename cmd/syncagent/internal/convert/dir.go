@@ -108,7 +108,9 @@ func (d Dir) File(name string, fn func(*Value) error) error {
 		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 	}
 	defer f.Close() //nolint:errcheck // read only
-	return fn(&Value{Name: name, File: info.Mode(), Content: f})
+	v := &Value{Name: name, File: info.Mode(), Content: f}
+	v.setExpiry(recordedExpiry(f))
+	return fn(v)
 }
 
 // tree is a directory to read. An os.Root never leads out of it, even if a directory is replaced by a link meanwhile.

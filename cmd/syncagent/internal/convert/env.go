@@ -24,10 +24,15 @@ func readEnv(p *pairs) error {
 	}
 	values := map[string]string{}
 	p.warnings = map[string]string{}
+	p.expiries = map[string]string{}
+	expiry := "" // of the next variable
 	text := string(all)
 	for n := 1; text != ""; {
 		line, _, _ := strings.Cut(text, "\n")
 		if trimmed := strings.TrimSpace(line); trimmed == "" || trimmed[0] == '#' {
+			if recorded, found := strings.CutPrefix(trimmed, expiryComment); found {
+				expiry = recorded
+			}
 			n, text = n+1, strings.TrimPrefix(text[len(line):], "\n")
 			continue
 		}
@@ -50,6 +55,11 @@ func readEnv(p *pairs) error {
 		n += strings.Count(text[:len(text)-len(rest)], "\n")
 		text = rest
 		values[head[1]] = value
+		delete(p.expiries, head[1])
+		if expiry != "" {
+			p.expiries[head[1]] = expiry
+			expiry = ""
+		}
 	}
 	return p.addAll("", "its lines", values)
 }

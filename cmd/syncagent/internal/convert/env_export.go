@@ -35,7 +35,7 @@ type envWriter struct {
 // ToEnv writes NAME="VALUE" for each value, so that EnvironmentFile= of systemd and a shell read the same bytes.
 func ToEnv(w io.Writer) Writer { return envWriter{bufio.NewWriter(w), map[string]string{}} }
 
-func (w envWriter) Write(name string, _ *apiv1.Entry, value io.Reader) error {
+func (w envWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	text, err := io.ReadAll(io.LimitReader(value, maxVariable))
 	if err != nil {
 		return err
@@ -52,6 +52,9 @@ func (w envWriter) Write(name string, _ *apiv1.Entry, value io.Reader) error {
 		return UnfitError("a variable holds only text, without control characters other than tabs and line feeds")
 	}
 	w.taken[variable] = name
+	if e.GetExpires() != nil {
+		fmt.Fprintln(w.out, expiryComment+expiryOf(e)) // out keeps its errors
+	}
 	_, err = fmt.Fprintf(w.out, "%s=\"%s\"\n", variable, backslashes.Replace(string(text)))
 	return err
 }

@@ -55,6 +55,9 @@ func (d dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if err != nil {
 		return err
 	}
+	if err := recordExpiry(f, e); err != nil {
+		return errors.Join(err, f.Close(), d.root.Remove(name))
+	}
 	_, err = io.Copy(f, value)
 	if err == nil {
 		err = f.Chmod(modeOf(e))
@@ -84,11 +87,15 @@ func ToTar(w io.Writer, zipped bool) Writer {
 
 func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: e.GetSize(), Mode: int64(modeOf(e)), ModTime: writtenAt(e)}
+	h.PAXRecords = map[string]string{}
+	if e.GetExpires() != nil {
+		h.PAXRecords[expiryRecord] = expiryOf(e)
+	}
 	switch {
 	case e.Mode == nil:
-		h.PAXRecords = map[string]string{"comment": NoMode}
+		h.PAXRecords["comment"] = NoMode
 	case h.Mode == 0o775, h.Mode == 0o777:
-		h.PAXRecords = map[string]string{"comment": chosenMode}
+		h.PAXRecords["comment"] = chosenMode
 	}
 	if err := t.tar.WriteHeader(h); err != nil {
 		return err
@@ -125,7 +132,11 @@ func (l lineWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if e.Mode != nil {
 		mode = fmt.Sprintf("%04o", e.GetMode())
 	}
-	fmt.Fprintf(l.out, `{"op":"put","path":%s,"mode":"%s","value_base64":"`, bytes.TrimSpace(at.Bytes()), mode) // out keeps its errors
+	fmt.Fprintf(l.out, `{"op":"put","path":%s,"mode":"%s",`, bytes.TrimSpace(at.Bytes()), mode) // out keeps its errors
+	if e.GetExpires() != nil {
+		fmt.Fprintf(l.out, `"expires":%q,`, expiryOf(e))
+	}
+	fmt.Fprint(l.out, `"value_base64":"`)
 	encoder := base64.NewEncoder(base64.StdEncoding, l.out)
 	if _, err := io.Copy(encoder, value); err != nil {
 		return err

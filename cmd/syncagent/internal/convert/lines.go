@@ -132,5 +132,11 @@ func (o *object) pass(fn func(*Value) error) error {
 		}
 		v.Mode = new(uint32(mode))
 	}
+	if c.Expires != nil {
+		if _, err := ParseExpiry(*c.Expires); err != nil {
+			return err
+		}
+		v.setExpiry(*c.Expires)
+	}
 	return fn(v)
 }

@@ -23,6 +23,7 @@ type pairs struct {
 	left     int               // bytes until the next value has to end, or a decoder would keep all of a huge one
 	secret   bool              // what comes now is for its owner only
 	warnings map[string]string // by name
+	expiries map[string]string // by name, as an export has recorded them
 }
 
 type pair struct {
@@ -42,7 +43,9 @@ func whole(read func(*pairs) error) func(*bufio.Reader, func(*Value) error) erro
 		p.places = nil // the import needs memory, too
 		for at, one := range p.list {
 			p.list[at] = pair{}
-			if err := fn(&Value{Name: one.name, Content: bytes.NewReader(one.value), Secret: one.secret, Warning: p.warnings[one.name]}); err != nil {
+			v := &Value{Name: one.name, Content: bytes.NewReader(one.value), Secret: one.secret, Warning: p.warnings[one.name]}
+			v.setExpiry(p.expiries[one.name])
+			if err := fn(v); err != nil {
 				return err
 			}
 		}

@@ -115,6 +115,7 @@ func (p *position) Read(b []byte) (int, error) {
 // member returns a file of an archive, or nil for a record that is none.
 func member(t *tar.Reader, h *tar.Header) *Value {
 	v := &Value{Name: path.Clean("/" + h.Name)[1:], File: h.FileInfo().Mode()}
+	v.setExpiry(h.PAXRecords[expiryRecord])
 	switch h.PAXRecords["comment"] {
 	case NoMode:
 		v.File = 0

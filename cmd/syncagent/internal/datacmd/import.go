@@ -137,7 +137,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if !o.watch {
 		return err
 	}
-	o.Exclude = append(o.Exclude, i.CopyPatterns()...)
+	o.Exclude = slices.Concat(i.Exclude, i.CopyPatterns())
 	return watchImport(ctx, env, prefix, source, o.ImportOptions)
 }
 

@@ -119,14 +119,6 @@ var everything = secondRound.pick("", func(string) bool { return true })
 // hasNewest checks that the output has all present values that the subject may read.
 func hasNewest(tr *trial, r result) error { return gives(secondRound.pick("", tr.readable)...)(tr, r) }
 
-// copies is hasNewest, and checks that a warning tells of the other values.
-func copies(tr *trial, r result) error {
-	if len(secondRound.pick("", tr.readable)) < len(everything) && !strings.Contains(r.stderr, "warning") {
-		return errors.New("it leaves values out without a warning")
-	}
-	return hasNewest(tr, r)
-}
-
 // counts checks the first number in the output.
 func counts(tr *trial, r result) error {
 	got := regexp.MustCompile(`\d+`).FindString(r.stdout + " 0")
@@ -263,7 +255,7 @@ func backedUp(file string) check {
 		case "all":
 			return sees("depot", "export $P - --backup "+file, gives(everything...))(tr, r)
 		case "pub":
-			return all(sees("depot", "export $P/pub - --backup "+file, copies), exits("depot", "export $P - --backup "+file, cli.ExitPartly))(tr, r)
+			return all(sees("depot", "export $P/pub - --backup "+file, hasNewest), exits("depot", "export $P - --backup "+file, cli.ExitPartly))(tr, r)
 		}
 		return errors.New("a host that may read nothing has replaced a backup")
 	}

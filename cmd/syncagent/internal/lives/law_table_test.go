@@ -82,7 +82,7 @@ var table = []row{
 	{of: "restore", line: "restore $P --at $THEN -y", promise: "the prefix is as it was then", effect: asThen},
 	{of: "restore", line: "restore $P --at $THEN -y --wait all --timeout 3s", promise: "all readers have the prefix as it was then", remote: true, effect: asThen,
 		atOnce: sees("depot", "get $P/sec/b", gives(firstRound["sec/b"]))},
-	{of: "restore", line: "restore $P --deleted", promise: "all deleted values are back",
+	{of: "restore", line: "restore $P --deleted -y", promise: "all deleted values are back",
 		effect: values{"pub/gone": firstRound["pub/gone"], "sec/gone": firstRound["sec/gone"]}},
 	{of: "import", line: "import $D/in $P", promise: "each file is a value", before: inputFiles, effect: values{"pub/a": "changed", "sec/b": firstRound["sec/b"]}},
 	{of: "import", line: "import $D/in $P --delete", promise: "the prefix has the files and nothing else", before: inputFiles, effect: onlyInput},
@@ -99,6 +99,7 @@ var table = []row{
 	{of: "erase", line: "erase -r $P -y --timeout 10s --admin-key $ADMIN", promise: "no host has an old version below the prefix, and no value changes", remote: true,
 		effect: unchanged, atOnce: oldIsErased, inEnd: oldIsErased},
 	{of: "erase", line: erasesOld + " --dry-run", promise: "no host has the old version", refused: true, always: notErased},
+	{of: "erase", line: "erase $P/typo -y --timeout 10s --admin-key $ADMIN", promise: "the path has versions", refused: true},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
@@ -113,8 +114,11 @@ var table = []row{
 	{of: "ls", line: "ls $P --values", promise: "it lists all that the host may read", atOnce: shows("")},
 	{of: "ls", line: "ls --count $P", promise: "it counts all that the host may read", atOnce: counts},
 	{of: "history", line: "history $P/sec/b -o json", promise: "it lists the newest version", atOnce: prints("$NEW")},
+	{of: "history", line: "history $P/ --all -o json", promise: "it lists every write", atOnce: prints("$OLD", "$NEW")},
 	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: watches},
-	{of: "export", line: "export $P $D/out.jsonl", promise: "the file has all that the host may read", before: writes("out.jsonl", "earlier"), atOnce: inFiles("out.jsonl", copies)},
+	{of: "export", line: "export $P $D/out.jsonl", promise: "the file has all values", before: writes("out.jsonl", "earlier"), atOnce: inFiles("out.jsonl", gives(everything...))},
+	{of: "export", line: "export $P $D/out.jsonl --covers $P/pub", promise: "the file has all that the host may read", before: writes("out.jsonl", "earlier"),
+		atOnce: inFiles("out.jsonl", hasNewest)},
 	{of: "export", line: "export $P/typo $D/out.jsonl", promise: "the prefix exists", before: writes("out.jsonl", "earlier"), refused: true},
 	{of: "mirror", line: "mirror $P $D/out --once --state-dir $D/state", promise: "the directory has all that the host may read", atOnce: inFiles("out", hasNewest)},
 	{of: "render", line: "render $D/template $D/out --state-dir $D/state", promise: "the file has the value",
@@ -127,7 +131,9 @@ var table = []row{
 		before: addsTemplate(`{{ range ls "$P/sec" }}{{ .Value }} {{ end }}`), atOnce: keepsNewValue, after: dropsTemplate},
 
 	// Backups.
-	{of: "backup", line: "backup $D/backup", promise: "the file has all that the host may read, and records the rest", before: copyOfBackup,
+	{of: "backup", line: "backup $D/backup", promise: "the file has all values", before: copyOfBackup,
+		atOnce: sees("depot", "export $P - --backup $D/backup", gives(everything...))},
+	{of: "backup", line: "backup $D/backup --covers $P/pub", promise: "the file has all that the host may read, and records the rest", before: copyOfBackup,
 		atOnce: backedUp("$D/backup")},
 	{of: "backup", line: "backup $D/backup --partial", promise: "a check of the file tells what it lacks", atOnce: checkTellsOfGaps},
 	{of: "export", line: "export $P - --backup $BACKUP", promise: "it prints all values of the file", atOnce: gives(everything...)},

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -144,8 +145,8 @@ func parseBatchLine(line []byte) (op *apiv1.Op, path string, size int, err error
 		r, err := putOf(&l)
 		return &apiv1.Op{Op: &apiv1.Op_Put{Put: r}}, l.Path, len(l.Path) + len(r.GetValue()), err
 	case "delete":
-		if l.Value != nil || l.ValueBase64 != nil || l.Mode != "" || l.TTL != nil || l.IfAbsent {
-			return nil, "", 0, cli.Usagef("a delete has no value, mode, ttl or if_absent")
+		if l.Value != nil || l.ValueBase64 != nil || l.Mode != "" || l.TTL != nil || l.Expires != nil || l.IfAbsent {
+			return nil, "", 0, cli.Usagef("a delete has no value, mode, ttl, expires or if_absent")
 		}
 		op := writer.DeleteOp(l.Path)
 		op.GetDelete().IfVersion = orEmpty(l.IfVersion)
@@ -167,6 +168,8 @@ func putOf(l *convert.Change) (*apiv1.PutRequest, error) {
 	switch {
 	case l.IfVersion != nil && l.IfAbsent:
 		return nil, cli.Usagef("if_version and if_absent exclude each other")
+	case l.TTL != nil && l.Expires != nil:
+		return nil, cli.Usagef("ttl and expires exclude each other")
 	case l.Value != nil && l.ValueBase64 != nil:
 		return nil, cli.Usagef("value and value_base64 exclude each other")
 	case l.Value != nil:
@@ -182,5 +185,13 @@ func putOf(l *convert.Change) (*apiv1.PutRequest, error) {
 	if err := setMode(r, l.Mode); err != nil {
 		return nil, err
 	}
-	return r, setTTL(r, orEmpty(l.TTL))
+	if l.Expires == nil {
+		return r, setTTL(r, orEmpty(l.TTL))
+	}
+	expires, err := convert.ParseExpiry(*l.Expires)
+	if err != nil {
+		return nil, cli.Usagef("%v", err)
+	}
+	r.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(expires)}
+	return r, nil
 }

@@ -178,16 +178,18 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 	}
 	var paths writer.Spool // those that the user confirms: a path that is added in the meantime stays
 	defer paths.Close()
-	err = listTree(ctx, env, prefix, &paths)
+	own := writer.OwnBelow(prefix)
+	err = listTree(ctx, env, prefix, own, &paths)
 	if err == nil && paths.Count == 0 && o.force && !o.dryRun && w.Waits() { // other hosts may have values that this one has not heard of
 		if err := w.CatchUp(ctx, prefix); err != nil {
 			return err
 		}
-		err = listTree(ctx, env, prefix, &paths)
+		err = listTree(ctx, env, prefix, own, &paths)
 	}
 	if err == nil && !o.dryRun { // an earlier run may have deleted some
-		err = w.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(*apiv1.Entry) bool { return true })
+		err = w.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) bool { return !own.Spares(e.GetPath()) })
 	}
+	own.Note(env)
 	switch {
 	case err != nil:
 		return err
@@ -209,9 +211,9 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 }
 
 // listTree adds the paths at and below a prefix to a spool. It fails unless this host knows all of them.
-func listTree(ctx context.Context, env *cli.Env, prefix string, paths *writer.Spool) error {
+func listTree(ctx context.Context, env *cli.Env, prefix string, own *writer.Own, paths *writer.Spool) error {
 	bar := env.NewProgress("listing", "paths")
-	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
+	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckExcept: own.Prefixes()}
 	judge := func(gaps *apiv1.Gaps) error {
 		for _, path := range gaps.GetWithoutRoom() { // a delete needs only the name
 			paths.Add(path)
@@ -221,7 +223,9 @@ func listTree(ctx context.Context, env *cli.Env, prefix string, paths *writer.Sp
 	}
 	_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		bar.Step()
-		paths.Add(e.GetPath())
+		if !own.Skips(e.GetPath()) {
+			paths.Add(e.GetPath())
+		}
 		return nil
 	})
 	bar.End()

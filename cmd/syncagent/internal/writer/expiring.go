@@ -63,3 +63,8 @@ func (w *Writer) sendUnexpired(ctx context.Context, ops []*apiv1.Op, expiries Ex
 func Overtaken(err error) bool {
 	return slices.Contains([]api.Code{api.CodeBadRequest, api.CodePrecondition, api.CodeNotFound}, api.CodeOf(err))
 }
+
+// ExpiredMeanwhile reports whether the agent has refused a put because its expiry has passed.
+func ExpiredMeanwhile(put *apiv1.PutRequest, err error) bool {
+	return put.GetExpires() != nil && time.Now().After(put.GetExpires().AsTime()) && Overtaken(err)
+}

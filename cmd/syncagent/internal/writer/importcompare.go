@@ -8,22 +8,26 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
 )
 
 // shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
 type shown struct {
-	sum     [sha256.Size]byte
-	mode    uint32
-	version string
-	passing bool // it will expire, or a newer version is on its way: even the same content has to be written
+	sum      [sha256.Size]byte
+	mode     uint32
+	version  string
+	expires  int64 // in Unix milliseconds; 0: never
+	outdated bool  // a newer version is on its way: even the same content has to be written
 }
 
 // shownBy describes an entry, which has its value unless that is large.
 func shownBy(e *apiv1.Entry) shown {
 	s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
-	s.passing = e.GetExpires() != nil || e.GetOutdated()
+	s.expires = e.GetExpires().AsTime().UnixMilli()
+	s.outdated = e.GetOutdated()
 	if e.GetLarge() {
 		copy(s.sum[:], e.GetLargeId())
 	}
@@ -59,10 +63,14 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 	return have, err
 }
 
-// after sets the mode of a put to a path that shows old, and returns what the path shows afterwards.
+// after sets the mode and expiry of a put to a path that shows old, and returns what the path shows afterwards.
 func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
 	put.Mode = modeFor(v, old.mode)
 	next := shown{sum: sum, mode: old.mode, version: old.version}
+	if !v.Expires.IsZero() {
+		put.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(v.Expires)}
+		next.expires = v.Expires.UnixMilli()
+	}
 	if put.Mode != nil {
 		next.mode = put.GetMode()
 	}

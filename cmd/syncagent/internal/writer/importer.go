@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +40,7 @@ type Importer struct {
 	env     *cli.Env
 	prefix  string
 	filter  *filter.Filter
+	own     *Own
 	stream  bool // the input is no directory
 	writer  *Writer
 	bar     *cli.Progress
@@ -79,6 +82,10 @@ type importReport struct {
 
 // NewImporter returns an Importer that writes below prefix. Source is the name of its input.
 func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Importer, error) {
+	own := ownOfImport(prefix, o.Include)
+	for _, spared := range own.Prefixes() {
+		o.Exclude = append(slices.Clone(o.Exclude), filter.Exactly(record.Relative(prefix, spared), source))
+	}
 	selection, err := filter.New(o.Include, o.Exclude, prefix, source)
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
@@ -90,7 +97,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	o.DryRun = o.DryRun || o.Diff
 	w.DryRun = o.DryRun
 	i := &Importer{
-		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
+		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, own: own, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
 		unseen: map[string]error{},
@@ -113,6 +120,8 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	if !i.stream {
 		i.dir = i.source
 		in = in.Within(i.filter)
+		_, err := os.Lstat(filepath.Join(i.dir, ownPrefix)) // the filter hides it
+		i.own.met = i.own.spared && err == nil
 	}
 	i.bar = i.writer.NewProgress("importing", "files")
 	defer i.bar.End()
@@ -174,6 +183,9 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if err := cmp.Or(v.LeftOut, checkWritable(path)); err != nil {
 		return i.skip(path, v.Name, err)
 	}
+	if i.writer.hold && !v.Expires.IsZero() {
+		return i.skip(path, v.Name, errors.New("it was exported with an expiry, which a rollout cannot keep; use `syncagent import`"))
+	}
 	if v.Warning != "" {
 		i.bar.Clear()
 		i.env.Warn("%s", v.Warning)
@@ -193,7 +205,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 // mirrors. The remark says what such a file is, if the user should know.
 func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
 	name := strings.TrimPrefix(v.Name, "/")
-	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
+	if i.own.Skips("/"+name) || !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
 		return false, ""
 	}
 	if i.leavesOutCopy(ctx, v) {
@@ -287,6 +299,7 @@ func (i *Importer) addRemark(remark, name string) {
 
 // noteRemarks says what was left out because nobody misses it.
 func (i *Importer) noteRemarks() {
+	i.own.Note(i.env)
 	for remark, r := range i.remarks {
 		i.env.Note("left out %d %s, first %s", r.count, remark, r.first)
 	}

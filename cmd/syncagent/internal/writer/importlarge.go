@@ -133,6 +133,9 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	case errors.Is(err, errUnchanged):
 		i.keep(l.put, l.value, l.old)
 		return nil
+	case ExpiredMeanwhile(l.put, err):
+		i.addRemark(convert.Expired, l.value.Name)
+		return nil
 	case api.CodeOf(err) == api.CodeTooLarge:
 		return i.skip(path, l.value.Name, api.ErrorOf(err))
 	}

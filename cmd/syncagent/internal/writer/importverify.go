@@ -48,16 +48,16 @@ func stateOf(sum [sha256.Size]byte, mode *uint32) string {
 	return fmt.Sprintf("%x:%04o", sum[:16], *mode)
 }
 
-// intend notes that a path is to show what a put gives it, whether or not that had to be sent.
+// intend notes that a path is to show what a put gives it, whether or not that had to be sent. A value with an expiry may be gone by then.
 func (i *Importer) intend(put *apiv1.PutRequest, sum [sha256.Size]byte) {
-	if i.writer.Waits() {
+	if i.writer.Waits() && put.GetExpires() == nil {
 		i.intent.values.Add(stateOf(sum, modeOf(put)) + " " + put.GetPath())
 	}
 }
 
 // intendLarge is intend for a large value that was just written. The agent has its hash.
 func (i *Importer) intendLarge(ctx context.Context, put *apiv1.PutRequest, version string) {
-	if !i.writer.Waits() {
+	if !i.writer.Waits() || put.GetExpires() != nil {
 		return
 	}
 	r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.History, &apiv1.HistoryRequest{Path: put.GetPath(), Version: version})

@@ -143,12 +143,17 @@ func (w *Writer) Restore(ctx context.Context, request *apiv1.RestoreRequest) (*a
 func PutOps(put *apiv1.PutRequest) []*apiv1.Op { return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}} }
 
 // Change prints a change as Announce does, and adds it to the next write. With --dry-run it only prints.
+// A put whose expiry passes before that write is left out.
 func (w *Writer) Change(ctx context.Context, verb, path string, size int, op *apiv1.Op) error {
 	w.Announce(verb, path)
 	if w.DryRun {
 		return nil
 	}
-	return w.Add(ctx, path, size, op)
+	err := w.Add(ctx, path, size, op)
+	if expires := op.GetPut().GetExpires(); expires != nil {
+		w.expiries.Note(op, expires.AsTime())
+	}
+	return err
 }
 
 // NewProgress starts a progress line, unless Announce prints a line for each path.
