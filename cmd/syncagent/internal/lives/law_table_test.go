@@ -114,7 +114,7 @@ var table = []row{
 	{of: "ls", line: "ls $P --values", promise: "it lists all that the host may read", atOnce: shows("")},
 	{of: "ls", line: "ls --count $P", promise: "it counts all that the host may read", atOnce: counts},
 	{of: "history", line: "history $P/sec/b -o json", promise: "it lists the newest version", atOnce: prints("$NEW")},
-	{of: "history", line: "history $P/ --all -o json", promise: "it lists every write", atOnce: prints("$OLD", "$NEW")},
+	{of: "history", line: "history $P/ --all -o json", promise: "it lists every write that the history has", atOnce: listsWrites},
 	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: watches},
 	{of: "export", line: "export $P $D/out.jsonl", promise: "the file has all values", before: writes("out.jsonl", "earlier"), atOnce: inFiles("out.jsonl", gives(everything...))},
 	{of: "export", line: "export $P $D/out.jsonl --covers $P/pub", promise: "the file has all that the host may read", before: writes("out.jsonl", "earlier"),
@@ -392,6 +392,13 @@ func haltsMirror(tr *trial) {
 		}
 		return ""
 	})
+}
+
+func listsWrites(tr *trial, r result) error {
+	if tr.compacted { // the first round has left the history
+		return prints("$NEW")(tr, r)
+	}
+	return prints("$OLD", "$NEW")(tr, r)
 }
 
 func checkTellsOfGaps(tr *trial, _ result) error {

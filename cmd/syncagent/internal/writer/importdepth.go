@@ -84,8 +84,8 @@ func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 		e := i.shiftError(*s, gone)
 		e.Message += "; nothing was deleted"
 		if i.writer.Written > 0 {
-			e.Hint += fmt.Sprintf("\nbefore you repeat this command, undo what it wrote: `syncagent restore %s --at %s%s`",
-				shell.Quote(i.prefix), cli.FormatAt(i.started), agentFlags(i.env))
+			quotedFlags := "--at " + cli.FormatAt(i.started) + agentFlags(i.env)
+			e.Hint += fmt.Sprintf("\nbefore you repeat this command, undo what it wrote: `syncagent restore %s %s`", shell.Quote(i.prefix), quotedFlags)
 		}
 		return e
 	case s.isMistake():
