@@ -293,7 +293,10 @@ func (a *applier) completeGeneration(p plan.Plan, files []staged) error {
 	if err != nil {
 		return err
 	}
-	return a.dir.top.LinkStaged(a.j.Summary().Generation+"/", unstaged(stay, files), a.dir.files(), true)
+	if err := a.dir.top.LinkStaged(a.j.Summary().Generation+"/", unstaged(stay, files), a.dir.files(), true); err != nil {
+		return err
+	}
+	return a.generations.stageChangedDirs(".")
 }
 
 // unstaged returns the paths that the staging directory lacks for the whole state, given those that a change does not remove.

@@ -204,6 +204,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			if err := s.checkExpiries(began); err != nil {
 				return synced, err
 			}
+			s.root.note()
 			rootIsFine := s.dir.root.Check() == nil // else the next pass meets the error
 			if rootIsFine && !s.openFilesChanged() {
 				goto wait

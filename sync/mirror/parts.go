@@ -104,6 +104,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	checks.lockCheck = s.lockCheck
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
+	s.root = &rootSettings{site: at}
 	s.widerFiles = &widerFiles{site: at, board: m.board, found: layout.Set{}}
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}

@@ -102,26 +102,20 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 			unmade[d] = err
 		}
 	}
-	return unmade, nil
+	return unmade, pl.noteInherited(dirs)
 }
 
-// removeDirs removes those of the directories that are empty, or parks them for a rollback.
-func (pl *placer) removeDirs(idle layout.Set, o *journal.Outcome) {
-	dirs := slices.Sorted(maps.Keys(idle))
-	slices.Reverse(dirs) // children first
+// noteInherited records what new directories have inherited, so that a later change of their parents is not taken for one of theirs.
+func (pl *placer) noteInherited(dirs []string) error {
+	n := journal.Record{Inherited: map[string]string{}}
 	for _, d := range dirs {
-		var gone bool
-		var err error
-		if pl.onTrial() && pl.dir.files().NeedsParking(d) {
-			err = pl.park(d)
-		} else {
-			gone, err = pl.dir.files().RemoveDir(d)
-		}
-		if err != nil {
-			pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", d, "error", err)
-		}
-		if gone {
-			o.Unmade = append(o.Unmade, d)
+		has, err := pl.dir.files().SettingsOf(d)
+		if digest := pl.dir.files().Digest(has); err == nil && digest != pl.j.Inherited(d) && pl.j.MadeDir(d) {
+			n.Inherited[d] = digest
 		}
 	}
+	if len(n.Inherited) == 0 {
+		return nil
+	}
+	return pl.j.Append(n)
 }

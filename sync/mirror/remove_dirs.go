@@ -10,25 +10,94 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
 
-// An application may accept an empty directory but not a missing one, as FreeRADIUS does with one that it includes. So the removal of an
-// emptied directory is a chore, see housekeeping.go. One that stays is no longer the mirror's, so it is judged only once.
+// A directory that the mirror has made goes with its last file, with two exceptions:
+//   - Somebody has changed its mode, owner or lists, which may be all that protects the next file there.
+//   - The check fails without it, as FreeRADIUS does with one that it includes. So the removal is a chore, see housekeeping.go.
+//
+// One that stays is no longer the mirror's, so it is judged only once.
 
 // dropDirs removes those of the directories that are empty, or leaves them to the pruner if the check can judge that. IsFile names
 // the files to come.
 func (pl *placer) dropDirs(idle layout.Set, isFile func(path string) bool, o *journal.Outcome) {
 	judged := pl.o.checksAhead() && !pl.o.swaps()
-	now := layout.Set{}
-	for d := range idle {
-		if judged && !isInTheWay(d, isFile) && pl.hasDir(d) {
+	var now []string
+	for _, d := range childrenFirst(slices.Collect(maps.Keys(idle))) {
+		switch {
+		case isInTheWay(d, isFile) || pl.lacksDir(d):
+			pl.clearWay(d, o)
+		case judged:
 			pl.unjudged = append(pl.unjudged, d)
-		} else {
-			now[d] = true
+		default:
+			now = append(now, d)
 		}
 	}
-	pl.removeDirs(now, o)
+	pl.removeDirs(pl.emptied(now, o), o)
+}
+
+func childrenFirst(dirs []string) []string {
+	sorted := slices.Compact(slices.Sorted(slices.Values(dirs)))
+	slices.Reverse(sorted)
+	return sorted
+}
+
+// clearWay removes a directory if it is empty, whatever its settings, or parks it for a rollback.
+func (pl *placer) clearWay(dir string, o *journal.Outcome) {
+	if !pl.onTrial() || !pl.dir.files().NeedsParking(dir) {
+		pl.removeDir(dir, o)
+	} else if err := pl.park(dir); err != nil {
+		pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", dir, "error", err)
+	}
+}
+
+// removeDirs removes the result of emptied, or a part of it.
+func (pl *placer) removeDirs(dirs []string, o *journal.Outcome) {
+	if pl.onTrial() && len(dirs) > 0 {
+		saved := recall[tree.DirSettings](pl.state, goneDirsFile)
+		maps.Copy(saved, pl.settingsOf(dirs))
+		remember(pl.state, goneDirsFile, saved)
+	}
+	for _, d := range dirs {
+		pl.removeDir(d, o)
+	}
+}
+
+func (pl *placer) removeDir(dir string, o *journal.Outcome) {
+	gone, err := pl.dir.files().RemoveDir(dir)
+	if err != nil {
+		pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", dir, "error", err)
+	}
+	if gone {
+		o.Unmade = append(o.Unmade, dir)
+	}
+}
+
+// goneDirsFile has the settings of the directories that the change on trial has removed. A rollback makes them again, and by then they
+// may inherit something else.
+const goneDirsFile = ".gone-dirs"
+
+func (pl *placer) settingsOf(dirs []string) map[string]tree.DirSettings {
+	all := map[string]tree.DirSettings{}
+	for _, d := range dirs {
+		if has, err := pl.dir.files().SettingsOf(d); err == nil {
+			all[d] = has
+		}
+	}
+	return all
+}
+
+// restoreSettings gives those directories that are back their earlier settings.
+func (pl *placer) restoreSettings(saved map[string]tree.DirSettings) error {
+	back := slices.DeleteFunc(slices.Sorted(maps.Keys(saved)), func(d string) bool { return !pl.hasDir(d) })
+	for _, d := range back {
+		if err := pl.dir.files().SetSettings(d, saved[d]); err != nil {
+			pl.o.Log.Warn("a directory cannot be put back with its mode and owner", "dir", pl.o.Dir, "path", d, "error", err)
+		}
+	}
+	return pl.noteInherited(back)
 }
 
 func (pl *placer) hasDir(dir string) bool {
@@ -36,20 +105,30 @@ func (pl *placer) hasDir(dir string) bool {
 	return err == nil
 }
 
+// lacksDir differs from the opposite of hasDir for a directory that somebody has closed to this process.
+func (pl *placer) lacksDir(dir string) bool {
+	info, err := pl.dir.files().Lstat(dir)
+	return err != nil || !info.IsDir()
+}
+
 // isInTheWay reports whether a file needs the name of a directory, or of one above it.
 func isInTheWay(dir string, isFile func(path string) bool) bool {
 	return dir != "." && (isFile(dir) || isInTheWay(layout.Parent(dir), isFile))
 }
 
-// takeEmptied returns the unjudged directories that have nothing but each other, children first.
-func (pl *placer) takeEmptied() (emptied []string) {
-	isEmpty := layout.Set{}
-	dirs := slices.Sorted(maps.Keys(layout.NewSet(pl.unjudged...)))
-	pl.unjudged = nil
-	for _, d := range slices.Backward(dirs) {
+// emptied returns those of the directories that have nothing but each other and that nobody has changed, children first. It gives up
+// the changed ones in o.
+func (pl *placer) emptied(dirs []string, o *journal.Outcome) (emptied []string) {
+	goes := layout.Set{}
+	for _, d := range childrenFirst(dirs) {
 		entries, err := pl.dir.files().Entries(d)
-		if err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !isEmpty[d+"/"+e.Name()] }) {
-			isEmpty[d] = true
+		switch {
+		case err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !goes[d+"/"+e.Name()] }):
+		case pl.dir.files().IsChanged(d, pl.j.Inherited(d)):
+			pl.o.Log.Info("an empty directory stays, because somebody has changed its mode, owner or ACL", "dir", pl.o.Dir, "path", d)
+			o.Unmade = append(o.Unmade, d)
+		default:
+			goes[d] = true
 			emptied = append(emptied, d)
 		}
 	}
@@ -65,21 +144,21 @@ type pruner struct {
 
 // prune removes the directories that dropDirs has left, unless the check needs them. Nothing may be staged.
 func (pr *pruner) prune(ctx context.Context) error {
-	emptied := pr.placer.takeEmptied()
+	var o journal.Outcome
+	emptied := pr.placer.emptied(pr.placer.unjudged, &o)
+	pr.placer.unjudged = nil
 	if len(emptied) == 0 {
-		return nil
+		return pr.placer.recordUnmade(o)
 	}
-	needed := pr.neededDirs(ctx, emptied)
+	needed := layout.NewSet(pr.neededDirs(ctx, emptied)...)
 	if ctx.Err() != nil {
 		return ctx.Err() // the next start judges them
 	}
-	idle := layout.NewSet(emptied...)
-	for _, d := range needed {
-		delete(idle, d)
+	for d := range needed {
+		o.Unmade = append(o.Unmade, d)
 		pr.o.Log.Info("an empty directory stays, because the check fails without it", "dir", pr.o.Dir, "path", d)
 	}
-	o := journal.Outcome{Unmade: needed}
-	pr.placer.removeDirs(idle, &o)
+	pr.placer.removeDirs(slices.DeleteFunc(emptied, func(d string) bool { return needed[d] }), &o)
 	return pr.placer.recordUnmade(o)
 }
 

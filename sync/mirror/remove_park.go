@@ -10,9 +10,9 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 )
 
-// The mode, owner and lists of a directory may be all that lets the application in, and keeps others out. So a change on trial removes
-// only the directories that a rollback can make again. It parks the others, see tree.Tree.Park: commands judge the state that will stay,
-// and a file can take the name. The journal has each hidden name as a directory of the mirror, and keeps the real name until dropParked.
+// The mode, owner and lists of a directory may be all that lets the application in, and keeps others out. So if a file on trial needs
+// the name of a directory that a rollback could not make again, that is parked; see tree.Tree.Park. The journal has each hidden name as a
+// directory of the mirror, and keeps the real name until dropParked.
 
 // onTrial reports whether the files that move now may have to go back.
 func (pl *placer) onTrial() bool { return len(pl.j.Summary().Undo) > 0 }
@@ -76,27 +76,16 @@ func (pl *placer) dropParked() error {
 
 // withoutDirs calls fn while those of some directories that are empty are gone.
 func (pl *placer) withoutDirs(dirs []string, fn func()) (err error) {
+	saved := pl.settingsOf(dirs)
 	var gone []string
-	for _, d := range slices.Backward(slices.Sorted(slices.Values(dirs))) { // children first
-		if pl.vacate(d) {
+	for _, d := range childrenFirst(dirs) {
+		if removed, _ := pl.dir.files().RemoveDir(d); removed { // its real removal reports the errors
 			gone = append(gone, d)
 		}
 	}
 	fn()
 	for _, d := range slices.Backward(gone) {
-		err = errors.Join(err, pl.dir.files().Unpark(d), pl.dir.files().MakeDir(d))
+		err = errors.Join(err, pl.dir.files().MakeDir(d))
 	}
-	return err
-}
-
-// vacate parks or removes an empty directory, and reports whether it did. Its real removal reports the errors.
-func (pl *placer) vacate(dir string) bool {
-	if pl.dir.files().NeedsParking(dir) {
-		return pl.park(dir) == nil
-	}
-	if !pl.hasDir(dir) {
-		return false
-	}
-	gone, _ := pl.dir.files().RemoveDir(dir)
-	return gone
+	return errors.Join(err, pl.restoreSettings(saved))
 }

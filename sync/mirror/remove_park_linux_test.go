@@ -166,7 +166,11 @@ func TestEmptiedDirectoryReturnsAsItWas(t *testing.T) {
 			b.expect(map[string]string{"a": "1", "d/e/f/key": "2"})
 			b.opt.Check, b.opt.CheckInPlace, b.opt.Trial = nil, false, shell("true")
 			b.mustOnce() // the directories are still the mirror's
-			b.expect(b.src.tree())
+			want := b.src.tree()
+			if c.file == "" {
+				want["d/e/"] = "" // the changed one
+			}
+			b.expect(want)
 		})
 	}
 }
@@ -189,21 +193,97 @@ func TestDirectoryOfOthersReturnsAfterAFileHadItsName(t *testing.T) {
 	b.expect(b.src.tree())
 }
 
-func TestChangedDirectoryGoesWithAGoodChange(t *testing.T) {
+func TestChangedDirectoryStaysWithoutFiles(t *testing.T) {
 	t.Parallel()
-	for _, restarts := range []bool{false, true} {
-		b := nestedBench(t, SwapFiles)
-		b.setUpFully("d/e")
-		b.opt.Trial = shell(`test ! -e "$SYNCAGENT_DIR/d"`)
-		b.src.write(del("/p/d/e/f/key"))
-		if restarts {
-			b.stopInTrial()
+	setUps := maps.Clone(dirSetups)
+	delete(setUps, "setuid") // it means nothing on a directory, and a swap drops it
+	setUps["private"] = func(b *bench, dir string) { must(b.t, os.Chmod(b.path(dir), 0o700)) }
+	noHiddenName := shell(`! find "$SYNCAGENT_DIR" -name '.syncagent-empty-*' | grep .`)
+	for name, setUp := range setUps {
+		for _, opt := range []Options{{}, {Trial: noHiddenName}, {Check: noHiddenName}, {Swap: SwapDirectory}} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				b := nestedBench(t, opt.Swap)
+				setUp(b, "d/e")
+				expectDirs := b.keepsDirs("d", "d/e")
+				b.opt.Trial, b.opt.Check = opt.Trial, opt.Check
+				for _, change := range []op{del("/p/d/e/f/key"), put("/p/a", "2")} {
+					b.src.write(change)
+					b.mustOnce()
+					expectDirs()
+				}
+				if _, err := os.Stat(b.path("d/e/f")); err == nil {
+					t.Error("the unchanged directory in it has stayed")
+				}
+				b.src.write(put("/p/d", "a file"))
+				b.opt.Trial, b.opt.Check = nil, nil
+				b.mustOnce()
+			})
 		}
-		b.mustOnce()
-		b.expect(map[string]string{"a": "1"})
-		must(t, os.Mkdir(b.path("d"), 0o755))
-		b.mustOnce()
-		b.expect(map[string]string{"a": "1", "d/": ""}) // that one is not the mirror's
+	}
+}
+
+func TestChangeOfTheParentIsNoChangeOfADirectory(t *testing.T) {
+	t.Parallel()
+	inherits := func(b *bench) {
+		dirSetups["setgid"](b, ".")
+		dirSetups["default ACL"](b, ".")
+	}
+	stops := func(b *bench) {
+		must(b.t, os.Chmod(b.dir, 0o755))
+		_ = unix.Removexattr(b.dir, defaultACLAttribute) // it may have none
+	}
+	for name, steps := range map[string][2]func(*bench){"it begins to pass on": {stops, inherits}, "it stops": {inherits, stops}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			must(t, os.MkdirAll(b.dir, 0o755))
+			steps[0](b)
+			b.src.write(put("/p/a", "1"), put("/p/d/e/f/key", "2"))
+			b.mustOnce()
+			steps[1](b)
+			expectDirs := b.keepsDirs("d", "d/e", "d/e/f")
+			b.opt.Trial = b.needsKey()
+			b.src.write(del("/p/d/e/f/key"))
+			b.stopInTrial()
+			b.mustFailOnce()
+			expectDirs()
+			b.opt.Trial = shell(`! find "$SYNCAGENT_DIR" -mindepth 1 -type d | grep .`)
+			b.mustOnce()
+			b.expect(map[string]string{"a": "1"})
+		})
+	}
+}
+
+func TestDirectoryStaysIfSomebodyRemovedWhatItInherited(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	must(t, os.MkdirAll(b.dir, 0o755))
+	dirSetups["setgid"](b, ".")
+	b.src.write(put("/p/a", "1"), put("/p/d/key", "2"))
+	b.mustOnce()
+	must(t, os.Chmod(b.path("d"), 0o755))
+	b.src.write(del("/p/d/key"))
+	b.mustOnce()
+	b.expect(map[string]string{"a": "1", "d/": ""})
+}
+
+func TestRefilledRootGetsItsOldSettings(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := nestedBench(t, swap)
+		for _, setUp := range []func(){
+			func() { must(t, os.Chmod(b.dir, 0o700)) },
+			func() { must(t, os.Chmod(b.dir, 0o755)) },
+			func() { b.setUpFully(".") },
+		} {
+			setUp()
+			b.mustOnce()
+			expectDirs := b.keepsDirs(".")
+			must(t, os.RemoveAll(b.dir))
+			b.mustOnce()
+			expectDirs()
+		}
 	}
 }
 
@@ -233,8 +313,12 @@ func TestUnchangedDirectoryGoesBeforeTheCommand(t *testing.T) {
 
 func TestDirectoryThatTheCheckNeedsKeepsItsListsWithoutAView(t *testing.T) {
 	t.Parallel()
-	b := nestedBench(t, SwapFiles)
-	b.setUpFully("d/e")
+	b := newBench(t)
+	must(t, os.MkdirAll(b.dir, 0o755))
+	b.setACL(".", defaultACLAttribute)
+	b.src.write(put("/p/a", "1"), put("/p/d/e/f/key", "2"))
+	b.mustOnce()
+	must(t, unix.Removexattr(b.dir, defaultACLAttribute))
 	expectDirs := b.keepsDirs("d", "d/e")
 	b.opt.Check = []string{"test", "-d", b.path("d/e")}
 	b.src.write(del("/p/d/e/f/key"))
@@ -251,7 +335,7 @@ func TestDirectoryOutlastsATrialOfSettingsAsItWas(t *testing.T) {
 		b := nestedBench(t, swap)
 		b.setUpFully("d/e")
 		expectDirs := b.keepsDirs("d", "d/e", "d/e/f") // the last one must not inherit from the one above
-		b.src.write(del("/p/d/e/f/key"))
+		b.src.write(del("/p/d/e/f/key"), put("/p/d/e", "a file"))
 		b.tryOut(true)
 		takeBack(t, b)
 		expectDirs()
@@ -266,7 +350,7 @@ func TestTrialOfSettingsLeavesNoParkedDirectory(t *testing.T) {
 	b.setUpFully("d/e")
 	must(t, StateDir(b.state).Save(false))
 	b.opt.Trial = shell(`touch "$SYNCAGENT_DIR/../begun"; sleep 100`)
-	b.src.write(del("/p/d/e/f/key"))
+	b.src.write(del("/p/d/e/f/key"), put("/p/d/e", "a file"))
 	stop := b.start(b.mirror())
 	eventually(t, "the command runs", func() bool {
 		_, err := os.Stat(b.path("../begun"))

@@ -27,6 +27,7 @@ type restorer struct {
 // clearBackup removes the previous files and the parked directories.
 func (rs *restorer) clearBackup() error {
 	name := rs.state.Name(layout.PrevDir)
+	remember[tree.DirSettings](rs.state, goneDirsFile, nil)
 	return errors.Join(rs.placer.dropParked(), rs.dir.top.ClearDir(layout.PrevDir), rs.state.With(func(d fsys.Dir) error {
 		if _, err := d.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil // to remove it would be an error on a read-only disk
@@ -269,6 +270,9 @@ func (rs *restorer) makeOldDirs(kept []string) error {
 		if !tree.IsObstacle(err) {
 			return err
 		}
+	}
+	if err := rs.placer.restoreSettings(recall[tree.DirSettings](rs.state, goneDirsFile)); err != nil {
+		return err
 	}
 	return rs.dir.files().Sync() // a file must not move into a directory that a power cut takes away
 }

@@ -45,9 +45,9 @@ func TestStickyBitOutlastsATrialOfSettings(t *testing.T) {
 	b.src.write(put("/p/a", "1"), put("/p/dir/b", "2"))
 	b.mustOnce()
 	must(t, os.Chmod(b.path("dir"), fs.ModeSticky|0o777))
-	b.src.write(del("/p/dir/b"))
+	b.src.write(del("/p/dir/b"), put("/p/dir", "a file"))
 	b.tryOut(true)
-	if _, err := os.Stat(b.path("dir")); err == nil {
+	if info, err := os.Stat(b.path("dir")); err != nil || info.IsDir() {
 		t.Fatal("the trial has left the directory")
 	}
 	takeBack(t, b)

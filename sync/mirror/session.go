@@ -61,6 +61,7 @@ type session struct {
 	generations *generations
 	edits       *editGuard
 	widerFiles  *widerFiles
+	root        *rootSettings
 	refill      *refillGuard
 	keeper      *keeper
 	placer      *placer
@@ -120,12 +121,13 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	}
 	m.hadRoot = true
 	s.dir.attach(root, s.owner.numbers(), m.verified)
+	begin := s.noteRoot
 	if j.Summary().Header.ID == "" {
-		err = s.begin(unused && !root.TakeOver)
-	} else {
-		err = s.noteRoot()
+		begin = func() error { return s.begin(unused && !root.TakeOver) }
 	}
 	for _, next := range []func() error{
+		s.root.restore,
+		begin,
 		s.leaveOtherForm,
 		func() error { return s.finishInterrupted(ctx) },
 		func() error { return s.adoptEarlierModes(use) },
@@ -262,6 +264,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	s.moveExpiries()
 	defer s.dir.closeDirs()
 	defer s.ledger.notify()
+	s.root.note() // the open directory still has its settings if it has just been removed
 	if err := errors.Join(s.dir.root.Check(), s.generations.checkLive()); err != nil {
 		return err
 	}

@@ -137,6 +137,27 @@ func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
 	return stay, nil
 }
 
+// stageChangedDirs adds the directories below dir to the next generation that have no file there, but whose mode, owner or lists somebody
+// has changed.
+func (g *generations) stageChangedDirs(dir string) error {
+	entries, err := g.dir.files().Entries(dir)
+	for _, e := range entries {
+		if err != nil || !e.IsDir() {
+			continue
+		}
+		below := layout.Join(dir, e.Name())
+		_, next := g.dir.top.Open(layout.NextDir + "/" + below)
+		if tree.IsObstacle(next) { // a file has its name
+			continue
+		}
+		if errors.Is(next, fs.ErrNotExist) && g.dir.files().IsChanged(below, "") {
+			err = g.dir.top.MakeStagingDirs(below, g.dir.files(), true)
+		}
+		err = errors.Join(err, g.stageChangedDirs(below))
+	}
+	return err
+}
+
 // promote makes a generation of what is staged, durably, and returns its name.
 func (g *generations) promote() (dir string, err error) {
 	if err := g.dir.top.MakeDirs(layout.NextDir); err != nil {

@@ -117,6 +117,9 @@ func (at *site) keptLater(i plan.Item, old plan.Predecessor) plan.Kept {
 		return k
 	}
 	next := k.WithOwnerOf(old)
+	if i.Desired.KeepsMode && k.Doubted && next.UID != k.UID && !closedByHand { // the mode was the choice of the doubted owner
+		next.Mode = 0
+	}
 	hasSecret := i.OnDisk.SameAsBase && i.Desired.Private() && old.Mode&0o004 == 0
 	switch {
 	case hasSecret && !k.Doubted:

@@ -241,6 +241,8 @@ func copyDirAttributes(from, to Dir, mode fs.FileMode) error {
 	defer made.Close() //nolint:errcheck // read only
 	if listed, ok := ModeFromACL(old); ok {
 		mode = listed | 0o700
+	} else if local, ok := made.(*os.File); ok {
+		_ = unix.Fremovexattr(int(local.Fd()), aclAttribute) // it may have inherited one, which would let more users in
 	}
 	if lost := KeepAttributes(old, made, mode, false); slices.Contains(lost, aclAttribute) {
 		return errors.New("the ACL of the directory cannot be kept")

@@ -393,6 +393,14 @@ func (j *Journal) MadeDir(path string) bool {
 	return j.state.dirs[path]
 }
 
+// Inherited returns the digest of the settings with which the mirror made a directory. It is empty if the directory inherited nothing, or
+// an earlier release made it.
+func (j *Journal) Inherited(dir string) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state.inherited[dir]
+}
+
 // Removed reports whether the journal's file was removed, which counts as a reset.
 func (j *Journal) Removed() bool {
 	_, err := j.dir.Lstat(j.name)

@@ -39,6 +39,8 @@ type Record struct {
 	Base    []File             `json:"base,omitempty"`    // rewritten journal: files
 	Due     []DueMark          `json:"due,omitempty"`     // runs that are owed; rewritten journal: all changes that triggers have not seen
 
+	Inherited map[string]string `json:"inherited,omitempty"` // directories, after they are made; see Journal.Inherited
+
 	Removed map[string]plan.Kept `json:"removed,omitempty"` // rewritten journal: see Journal.Kept
 
 	Rollouts *[]rolloutFile `json:"rollouts,omitempty"` // all paths that rollouts have changed, when they change

@@ -23,6 +23,8 @@ type state struct {
 	rollouts map[string]Rollout // see Journal.SetRollouts; it is replaced, never changed
 	changes  changes
 	removed  map[string]plan.Kept // of paths without a base
+
+	inherited map[string]string // see Journal.Inherited
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
@@ -49,6 +51,7 @@ func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
 		rollouts: map[string]Rollout{}, changes: changes{of: map[string]*change{}}, removed: map[string]plan.Kept{},
+		inherited: map[string]string{},
 	}
 }
 
@@ -83,7 +86,9 @@ func (l *state) apply(n Record) error {
 	}
 	for _, d := range n.Made {
 		l.dirs[d] = true
+		delete(l.inherited, d)
 	}
+	maps.Copy(l.inherited, n.Inherited)
 	for _, f := range n.Base {
 		values := changedValues(l.base[f.Path].MadeOf, f.MadeOf)
 		l.changes.moveValues(f.Path, values)
@@ -174,6 +179,7 @@ func (l *state) conclude(o Outcome) {
 	}
 	for _, d := range o.Unmade {
 		delete(l.dirs, d)
+		delete(l.inherited, d)
 	}
 	for _, t := range o.Due {
 		for p, m := range changed {
@@ -220,7 +226,11 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 		add(Record{Removed: l.removed})
 	}
 	for d := range l.dirs {
-		add(Record{Made: []string{d}})
+		n := Record{Made: []string{d}}
+		if digest := l.inherited[d]; digest != "" {
+			n.Inherited = map[string]string{d: digest}
+		}
+		add(n)
 	}
 	for p, b := range l.base {
 		if b.MadeOf != "" && len(l.changes.sameText) > 0 {

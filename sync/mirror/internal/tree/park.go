@@ -5,12 +5,11 @@ import (
 	"io/fs"
 	"slices"
 
-	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
 
-// An empty directory that may have to return is parked: it gets a hidden name in its own parent, see layout.Parked. Making it again would
-// not do, because a service may not set the setgid bit, nor a user the owner or group of others.
+// An empty directory whose name a file needs, and that may have to return, is parked: it gets a hidden name in its own parent, see
+// layout.Parked. Making it again would not do, because a service may not set the setgid bit, nor a user the owner or group of others.
 
 // NeedsParking reports whether a directory is empty except for parked ones, and MakeDir could not make it again as it is.
 func (t *Tree) NeedsParking(dir string) bool {
@@ -19,43 +18,6 @@ func (t *Tree) NeedsParking(dir string) bool {
 		return false
 	}
 	return len(entries) > 0 || !t.isLikeNew(dir)
-}
-
-// isLikeNew compares a directory with a new one beside it. What that inherits depends on the parent, the file system and the security
-// modules, so only a sample can tell.
-func (t *Tree) isLikeNew(dir string) bool {
-	sample := layout.TempBeside(dir)
-	defer t.RemoveDir(sample) //nolint:errcheck // the sweep will find it
-	if t.MakeDir(sample) != nil {
-		return false
-	}
-	has, err := t.settingsOf(dir)
-	gets, failed := t.settingsOf(sample)
-	return err == nil && failed == nil && has.equal(gets)
-}
-
-// dirSettings is all that an operator can set on a directory.
-type dirSettings struct {
-	mode     fs.FileMode
-	uid, gid uint32
-	extras   fsys.Extras
-}
-
-func (s dirSettings) equal(other dirSettings) bool {
-	return s.mode == other.mode && s.uid == other.uid && s.gid == other.gid && s.extras.Equal(other.extras)
-}
-
-func (t *Tree) settingsOf(dir string) (dirSettings, error) {
-	d, err := t.Open(dir)
-	if err != nil {
-		return dirSettings{}, err
-	}
-	info, err := d.Stat()
-	if err != nil {
-		return dirSettings{}, err
-	}
-	owner := AttrsOf(info)
-	return dirSettings{mode: fsys.DirModeOf(info), uid: owner.UID, gid: owner.GID, extras: fsys.ExtrasOf(d)}, nil
 }
 
 // Park parks a directory with those in it. If they hold a file, they stay, and the error is ErrDirInWay.
