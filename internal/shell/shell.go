@@ -1,5 +1,5 @@
 // Package shell quotes words for the commands that hints suggest. Operators paste those commands, often as root, and other hosts choose
-// the paths in them. TestHintsQuoteTheirWords requires Quote in every hint. Nothing here blocks.
+// the paths in them. TestHintsQuoteTheirWords requires Quote in every hint. Value quotes for files of variables. Nothing here blocks.
 package shell
 
 import (

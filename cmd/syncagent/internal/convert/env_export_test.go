@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"syncagent/internal/shell"
 )
 
 func TestVariablesAreReadBackExactly(t *testing.T) {
@@ -38,7 +40,7 @@ func TestWhatIsNoVariableIsLeftOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, value := range map[string]string{
-		"a_b": "2", "1a": "", "a b": "", "a=b": "", "$(x)": "", "ä": "", "zero": "\x00", "binary": "\xff", "escape": "\x1b", "long": strings.Repeat("x", maxVariable),
+		"a_b": "2", "1a": "", "a b": "", "a=b": "", "$(x)": "", "ä": "", "zero": "\x00", "binary": "\xff", "escape": "\x1b", "long": strings.Repeat("x", shell.MaxVariable),
 	} {
 		if _, unfit := errors.AsType[UnfitError](w.Write(name, nil, strings.NewReader(value))); !unfit {
 			t.Errorf("%s is taken", name)

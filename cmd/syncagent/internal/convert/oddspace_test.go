@@ -10,7 +10,7 @@ func TestYAMLErrorNamesAnOddSpace(t *testing.T) {
 		"kind: Secret\ndata:\n\ta: b\n":                      "line 3 has a tab",
 		"kind: Secret\ndata:\n  a: b\n  c:\u00a0d\n  e: f\n": "line 4 has a no-break space",
 	} {
-		_, plain := parseYAML([]byte(text))
+		plain := Read(strings.NewReader(text), "yaml", func(*Value) error { return nil })
 		_, _, kube := kubeObjects([]byte(text))
 		for _, err := range []error{plain, kube} {
 			if err == nil || !strings.Contains(err.Error(), want) {

@@ -1,0 +1,185 @@
+package yamltext
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"syncagent/internal/lazyregexp"
+	"syncagent/internal/oddspace"
+)
+
+// Parse returns the top node of a text, which is Null if the text has no content. Errors are an *Error, or come from o.Check.
+func Parse(text []byte, o Options) (Node, error) {
+	if o.Check == nil {
+		o.Check = func(string, string) error { return nil }
+	}
+	parse := parseYAML
+	if json.Valid(text) && utf8.Valid(text) { // the parser of YAML refuses some escapes of JSON
+		parse = parseJSON
+	}
+	top, err := parse(text, func() error { return o.Check("", "") })
+	if err != nil {
+		return Node{}, err
+	}
+	return Node{depth: -1, options: &o}.visit("", top)
+}
+
+// parseYAML returns the one document that has content. Empty ones do not count, since many files begin or end with ---.
+func parseYAML(text []byte, check func() error) (*yaml.Node, error) {
+	in := &checkedReader{text: bytes.NewReader(text), check: check}
+	top := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: 1}
+	for d := yaml.NewDecoder(in); ; {
+		var document yaml.Node
+		err := d.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return top, nil
+		}
+		if err != nil {
+			return nil, cmp.Or(in.err, SyntaxError(err, text))
+		}
+		if err := checkAnchors(&document); err != nil {
+			return nil, err
+		}
+		for _, n := range document.Content {
+			switch {
+			case n.Tag == "!!null":
+			case top.Tag == "!!null":
+				top = n
+			default:
+				return nil, &Error{Line: document.Line, Reason: "a second document begins", Hint: "split the text at its --- lines, and use each document by itself"}
+			}
+		}
+	}
+}
+
+// checkedReader ends the parser, which reads in small pieces, if check fails.
+type checkedReader struct {
+	text  io.Reader
+	check func() error
+	err   error // of check; the parser's own error only quotes it
+}
+
+func (r *checkedReader) Read(b []byte) (int, error) {
+	r.err = r.check()
+	if r.err != nil {
+		return 0, r.err
+	}
+	return r.text.Read(b)
+}
+
+// checkAnchors refuses an anchor that has no value and no alias. That is how YAML reads a password that begins with &.
+func checkAnchors(document *yaml.Node) error {
+	var empty []*yaml.Node
+	used := map[*yaml.Node]bool{}
+	var walk func(*yaml.Node)
+	walk = func(n *yaml.Node) {
+		if n.Kind == yaml.AliasNode {
+			used[n.Alias] = true
+		}
+		if n.Anchor != "" && n.Tag == "!!null" && n.Value == "" {
+			empty = append(empty, n)
+		}
+		for _, child := range n.Content {
+			walk(child)
+		}
+	}
+	walk(document)
+	for _, n := range empty {
+		if !used[n] {
+			return &Error{Line: n.Line, Reason: "an anchor (&NAME) has no value", Hint: "put a text that begins with & into quotation marks"}
+		}
+	}
+	return nil
+}
+
+// parseJSON returns a valid JSON text as a node of YAML.
+func parseJSON(text []byte, check func() error) (*yaml.Node, error) {
+	if at := HalfCharacter(string(text)); at >= 0 {
+		return nil, &Error{Line: 1 + bytes.Count(text[:at], []byte("\n")), Reason: `an escape with \u is half of a character`}
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	open := []*yaml.Node{{}}
+	for line, counted := 1, int64(0); len(open) > 1 || counted == 0; {
+		token, err := d.Token()
+		if err != nil {
+			return nil, &Error{Line: line, Reason: "it is not JSON"}
+		}
+		if err := check(); err != nil {
+			return nil, err
+		}
+		line += bytes.Count(text[counted:d.InputOffset()], []byte("\n"))
+		counted = d.InputOffset()
+		n, parent := &yaml.Node{Kind: yaml.ScalarNode, Line: line}, open[len(open)-1]
+		switch token := token.(type) {
+		case json.Delim:
+			if token == '}' || token == ']' {
+				open = open[:len(open)-1]
+				continue
+			}
+			n.Kind, n.Tag = yaml.MappingNode, "!!map"
+			if token == '[' {
+				n.Kind, n.Tag = yaml.SequenceNode, "!!seq"
+			}
+			open = append(open, n)
+		case string:
+			n.Tag, n.Value, n.Style = "!!str", token, yaml.DoubleQuotedStyle
+		case json.Number:
+			n.Tag, n.Value = "!!float", token.String()
+		case bool:
+			n.Tag, n.Value = "!!bool", strconv.FormatBool(token)
+		default:
+			n.Tag = "!!null"
+		}
+		parent.Content = append(parent.Content, n)
+	}
+	return open[0].Content[0], nil
+}
+
+// HalfCharacter returns the offset of the first escape in valid JSON that is half of a surrogate pair, or -1. encoding/json turns
+// it into U+FFFD without an error.
+func HalfCharacter(text string) int {
+	const size = len(`\u0000`)
+	escaped := func(at int) rune {
+		if !strings.HasPrefix(text[at:], `\u`) {
+			return 0
+		}
+		code, _ := strconv.ParseInt(text[at+2:at+size], 16, 32) // the JSON is valid
+		return rune(code)
+	}
+	for at := 0; ; at += 2 { // the backslash, and what it escapes
+		next := strings.IndexByte(text[at:], '\\')
+		if next < 0 {
+			return -1
+		}
+		at += next
+		if first := escaped(at); utf16.IsSurrogate(first) {
+			if utf16.DecodeRune(first, escaped(at+size)) == utf8.RuneError {
+				return at
+			}
+			at += size
+		}
+	}
+}
+
+// quoted are the parts of errors about YAML that quote a value.
+var quoted = lazyregexp.New("`[^`]*`|(anchor|alias) '[^']*'")
+
+// SyntaxError returns an error of the YAML library as an *Error, without the values that it quotes.
+func SyntaxError(err error, input []byte) error {
+	text := strings.TrimPrefix(err.Error(), "yaml: ")
+	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "unmarshal errors:")), " ")
+	line := 0
+	_, _ = fmt.Sscanf(text, "line %d:", &line) // the parser does not name the first line
+	return &Error{Line: line, Detail: quoted.ReplaceAllString(text, "$1") + oddspace.Find(input).Near(max(line, 1))}
+}
