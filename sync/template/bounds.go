@@ -2,10 +2,10 @@ package template
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode/utf8"
 )
 
 // What a template may take. It runs in the agent, and any host that may write a value may have written it.
@@ -76,33 +76,11 @@ func (r *run) leave(frame int) string {
 	return ""
 }
 
-// shown returns what is to be printed, unless there is nothing: text/template would write <no value>.
-func (r *run) shown(pipe string, v any) (any, error) {
-	if v == nil {
-		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
-	}
-	madeOfNull := false
-	s := size{left: 2 * MaxText, visit: func(text string) { madeOfNull = madeOfNull || r.placeholders[text] }}
-	s.take(reflect.ValueOf(v), 0)
-	switch {
-	case s.err() != nil:
-		return nil, s.err()
-	case s.null:
-		return nil, fmt.Errorf("{{ %s }} has an element that is %w: print the others one by one, or write it as JSON", pipe, errAbsent)
-	case madeOfNull:
-		return nil, fmt.Errorf("{{ %s }}: %w", pipe, errNull)
-	}
-	return v, nil
-}
-
-// errAbsent is wrapped when a template would print something that does not exist.
-var errAbsent = errors.New("not there, or null")
-
 // overhead is what each element of a list or map takes at least.
 const overhead = 16
 
 // measure returns an error if a value takes more than the most, with all that it refers to, or if it is nested too deep.
-func measure(v reflect.Value, most int) error {
+func measure(v any, most int) error {
 	s := size{left: most}
 	s.take(v, 0)
 	return s.err()
@@ -118,52 +96,110 @@ func (s *size) err() error {
 	return nil
 }
 
-// size measures a value.
+// size measures a value, and notes what it holds.
 type size struct {
 	left int  // bytes up to the limit
 	deep bool // nested beyond maxNested
-	null bool // it is null, or has a null in it
 
-	visit func(text string) // called for each text in it; may be nil
+	visit      func(text string) // called for each text in it; may be nil
+	checksUTF8 bool
 
-	text, items, maps int // found so far: bytes of texts, values of any kind, and maps with entries
+	// Found so far.
+	text, items, maps int  // bytes of texts, values of any kind, and maps with entries
+	null, absent      bool // see missing
+	notation          bool // something that Go prints in its own notation: a map, or an object without a String method
+	notUTF8           bool // only with checksUTF8
 }
 
-func (s *size) take(v reflect.Value, depth int) {
+// enter counts a value, and reports whether the limits allow to look into it.
+func (s *size) enter(depth int) bool {
 	s.left -= overhead
 	s.items++
 	s.deep = s.deep || depth > maxNested
-	if s.left < 0 || s.deep {
+	return s.left >= 0 && !s.deep
+}
+
+func (s *size) takeText(text string) {
+	s.left -= len(text)
+	s.text += len(text)
+	s.notUTF8 = s.notUTF8 || (s.checksUTF8 && !utf8.ValidString(text))
+	if s.visit != nil {
+		s.visit(text)
+	}
+}
+
+// take measures a value. The usual types have cases of their own, because reflection would take most of the time of a rendering.
+func (s *size) take(v any, depth int) {
+	if !s.enter(depth) {
 		return
 	}
-	switch v.Kind() {
-	case reflect.String:
-		s.left -= v.Len()
-		s.text += v.Len()
-		if s.visit != nil {
-			s.visit(v.String())
-		}
-	case reflect.Invalid:
+	switch v := v.(type) {
+	case string:
+		s.takeText(v)
+	case bool, int, int64, whole:
+	case written:
+		s.left -= 2*overhead + len(v.number().text)
+	case null:
 		s.null = true
-	case reflect.Interface, reflect.Pointer:
-		s.null = s.null || v.Kind() == reflect.Interface && v.IsNil()
-		if !v.IsNil() {
-			s.take(v.Elem(), depth)
+	case []any:
+		for i := 0; i < len(v) && s.left >= 0; i++ {
+			s.left -= overhead // of the interface
+			s.take(v[i], depth+1)
 		}
-	case reflect.Slice, reflect.Array:
-		for i := 0; i < v.Len() && s.left >= 0; i++ {
-			s.take(v.Index(i), depth+1)
+	case map[string]any:
+		s.absent, s.notation = s.absent || v == nil, s.notation || v != nil
+		s.maps += min(len(v), 1)
+		for name, element := range v {
+			if !s.enter(depth + 1) {
+				return
+			}
+			s.takeText(name)
+			s.left -= overhead
+			s.take(element, depth+1)
+		}
+	default:
+		s.takeOther(v, depth)
+	}
+}
+
+func (s *size) takeOther(v any, depth int) {
+	if missing(v) {
+		s.absent = true
+		return
+	}
+	_, hasText := v.(fmt.Stringer)
+	value := reflect.Indirect(reflect.ValueOf(v))
+	switch value.Kind() {
+	case reflect.Slice:
+		for i := 0; i < value.Len() && s.left >= 0; i++ {
+			s.takeValue(value.Index(i), depth+1)
 		}
 	case reflect.Map:
-		s.maps += min(v.Len(), 1)
-		for entries := v.MapRange(); entries.Next() && s.left >= 0; {
-			s.take(entries.Key(), depth+1)
-			s.take(entries.Value(), depth+1)
+		s.notation = true
+		s.maps += min(value.Len(), 1)
+		for entries := value.MapRange(); entries.Next() && s.left >= 0; {
+			s.takeValue(entries.Key(), depth+1)
+			s.takeValue(entries.Value(), depth+1)
 		}
 	case reflect.Struct:
-		for i := 0; i < v.NumField() && s.left >= 0; i++ {
-			s.take(v.Field(i), depth+1)
+		s.notation = s.notation || !hasText
+		for i := range value.NumField() {
+			s.takeValue(value.Field(i), depth+1)
 		}
+	default:
+	}
+}
+
+func (s *size) takeValue(v reflect.Value, depth int) {
+	switch {
+	case v.Kind() == reflect.String:
+		if s.enter(depth) {
+			s.takeText(v.String())
+		}
+	case v.CanInterface():
+		s.take(v.Interface(), depth)
+	default: // a private field of a time or a version
+		s.enter(depth)
 	}
 }
 

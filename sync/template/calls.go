@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"text/template"
+	"unicode/utf8"
 )
 
+// Every call of a function goes through run.call, which applies the rules that all functions share: see trait.
+//
 // The memory of a call is bounded twice. Before it, the arguments are measured together, since a function may copy all of them. After
 // it, the result is charged to the rendering, since a variable may keep it. Functions whose result can be much larger than their
 // arguments work out its size themselves, and TestG10_NoFunctionMakesMuchOfLittle looks for those that do not.
@@ -19,124 +21,237 @@ const (
 	maxVersion  = 1024 // bytes of a version of sprig's semver
 )
 
-// Templates collect entries in a loop, with the next two kinds of functions. To measure the collection at each call would take
-// quadratic time. It is measured when another function gets it, or when it is printed.
-var (
-	// shallow are functions that use one entry of a map, or choose one of their arguments. They neither walk nor copy anything.
-	shallow = strings.Fields(`scratch sprig_set sprig_unset sprig_get sprig_hasKey sprig_dig sprig_default sprig_coalesce sprig_ternary
-		sprig_empty hasKey default coalesce ternary empty`)
-	// merging are functions that add their other arguments to the first one, and return it. They walk only the others.
-	merging = strings.Fields("mergeMap mergeMapWithOverride sprig_merge sprig_mergeOverwrite sprig_mustMerge sprig_mustMergeOverwrite")
-)
+var errNotUTF8 = errors.New("a text has bytes that are not UTF-8: encode it with base64Encode")
 
-// changing are functions that change their first argument.
-var changing = slices.Concat(merging, []string{"scratch", "sprig_set", "sprig_unset"})
+// function is a function of templates. Its parameters and its result may be of the type number.
+type function struct {
+	fn     reflect.Value
+	traits trait
+}
 
-// sharing are functions whose result holds only what was charged or read before, so only its top level is new. The names are in small
-// letters, without sprig_ and must.
-var sharing = strings.Fields(`append push prepend list tuple concat first last rest initial reverse slice compact uniq without
-	dict map get pick omit pluck keys values sortbylength sortkvbylength ls safels tree safetree gets getvs keyexistsget`)
+// is reports whether the function has one of the traits.
+func (f *function) is(t trait) bool { return f.traits&t != 0 }
 
-// passing are functions that return a text without writing their arguments into it. printf has bounds of its own.
-var passing = []string{"executetemplate", "include", "typeof", "kindof", "printf"}
-
-// guarded returns functions that count as steps, and whose arguments and results are bounded.
+// guarded returns functions that are called through run.call.
 func (r *run) guarded(functions template.FuncMap) template.FuncMap {
-	out := template.FuncMap{}
+	out := make(template.FuncMap, len(functions))
 	for name, fn := range functions {
-		f := reflect.ValueOf(fn)
-		plain := strings.ToLower(strings.TrimPrefix(strings.TrimPrefix(name, "sprig_"), "must"))
-		changes, shares := slices.Contains(changing, name), slices.Contains(sharing, plain)
-		isShallow, merges := slices.Contains(shallow, name), slices.Contains(merging, name)
-		prints := printsAnything(f.Type()) && !slices.Contains(passing, plain)
-		passesOn := shares || isShallow || merges
-		makesTexts := !passesOn && f.Type().Out(0).Kind() != reflect.Bool
-		out[name] = reflect.MakeFunc(f.Type(), func(args []reflect.Value) []reflect.Value {
-			r.changed = r.changed || changes
-			_, err := r.step()
-			switch {
-			case err != nil:
-			case isShallow:
-				err = r.charge(methodCost)
-			case merges:
-				err = r.allocateMerged(spread(f.Type(), args)[1:])
-			default:
-				err = r.measureArguments(spread(f.Type(), args), prints)
-			}
-			if err != nil {
-				panic(err) // text/template makes it the error of the call
-			}
-			var null nullArguments
-			if makesTexts {
-				null = r.placeholders.before(plain, f.Type(), args)
-			}
-			results := call(f, args)
-			if isShallow || merges {
-				return results
-			}
-			if err := r.allocate(results[0], shares); err != nil {
-				panic(err)
-			}
-			if err := r.placeholders.after(plain, null, results[0]); err != nil {
-				panic(err)
-			}
-			return results
-		}).Interface()
+		f := &function{reflect.ValueOf(fn), traitsOf(name)}
+		out[name] = func(args ...any) (any, error) { return r.call(f, args) }
 	}
 	return out
 }
 
-// printsAnything reports whether a function makes a text of values of any type.
-func printsAnything(f reflect.Type) bool {
-	for in := range f.Ins() {
-		if in == reflect.TypeFor[any]() || in == reflect.TypeFor[[]any]() {
-			return f.Out(0).Kind() == reflect.String
-		}
+func (r *run) call(f *function, args []any) (any, error) {
+	r.changed = r.changed || f.is(changes)
+	if _, err := r.step(); err != nil {
+		return nil, err
 	}
-	return false
+	in, err := f.arguments(args)
+	if err != nil {
+		return nil, err
+	}
+	given, err := r.measureArguments(f, args)
+	if err != nil {
+		return nil, err
+	}
+	makesTexts := !f.is(shallow|merges|shares) && f.fn.Type().Out(0).Kind() != reflect.Bool
+	var had carried
+	if makesTexts {
+		had = r.placeholders.among(args)
+	}
+	result, err := f.invoke(in)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkResult(f, args, result); err != nil {
+		return nil, err
+	}
+	if makesTexts {
+		err = r.placeholders.note(f, &given, had, result)
+	}
+	return result, err
 }
 
-// spread returns the arguments of a call one by one, without interfaces around them.
-func spread(f reflect.Type, args []reflect.Value) []reflect.Value {
-	all := slices.Clone(args)
-	if f.IsVariadic() {
-		all = all[:len(all)-1]
-		for _, arg := range args[len(args)-1].Seq2() {
-			all = append(all, arg)
+// arguments converts arguments to the types of the parameters.
+func (f *function) arguments(args []any) ([]reflect.Value, error) {
+	t := f.fn.Type()
+	fixed := t.NumIn()
+	switch {
+	case t.IsVariadic() && len(args) < fixed-1:
+		return nil, fmt.Errorf("wrong number of arguments: want at least %d, got %d", fixed-1, len(args))
+	case t.IsVariadic():
+		fixed--
+	case len(args) != fixed:
+		return nil, fmt.Errorf("wrong number of arguments: want %d, got %d", fixed, len(args))
+	}
+	in := make([]reflect.Value, len(args))
+	for i, arg := range args {
+		want := t.In(min(i, fixed))
+		if i >= fixed {
+			want = want.Elem()
+		}
+		if missing(arg) && !f.takesMissing(arg, want) {
+			return nil, errArgument
+		}
+		var ok bool
+		in[i], ok = convert(arg, want)
+		if !ok {
+			return nil, fmt.Errorf("argument %d is %s: want %s", i+1, describe(arg), wanted(want))
 		}
 	}
-	for i, arg := range all {
-		if arg.Kind() == reflect.Interface {
-			all[i] = arg.Elem()
-		}
-	}
-	return all
+	return in, nil
 }
 
-// measureArguments refuses arguments that are too large together, or too long for a function that prints them.
-func (r *run) measureArguments(args []reflect.Value, prints bool) error {
-	s := size{left: 2 * maxRead}
+// takesMissing reports whether a parameter takes this absent or null value.
+func (f *function) takesMissing(arg any, want reflect.Type) bool {
+	_, isNoText := arg.(noText)
+	switch {
+	case want.Kind() != reflect.Interface && want.Kind() != reflect.Map:
+		return false
+	case f.is(prints):
+		return !isNoText // a test for the empty text would fail in silence
+	}
+	return f.is(passesMissing) || (f.is(takesNull|encodes) && isNull(arg))
+}
+
+// convert returns an argument as a value of a type; false if that would change its meaning.
+func convert(arg any, want reflect.Type) (reflect.Value, bool) {
+	if f, ok := arg.(float64); ok { // of a method
+		arg = fromFloat(f, fraction).value()
+	}
+	v := reflect.ValueOf(arg)
+	if v.IsValid() && v.Type().AssignableTo(want) {
+		return v, true
+	}
+	to := reflect.New(want).Elem()
+	n, isNumber := numberOf(arg)
+	i, isWhole := wholeOf(arg)
+	switch {
+	case missing(arg):
+	case want == reflect.TypeFor[number]():
+		return reflect.ValueOf(n), isNumber
+	case want.Kind() == reflect.String:
+		text, ok := textOf(arg)
+		return reflect.ValueOf(text), ok
+	case want.Kind() == reflect.Bool:
+		truth, ok := truthOf(arg)
+		return reflect.ValueOf(truth), ok
+	case to.CanInt() && isWhole && !to.OverflowInt(i):
+		to.SetInt(i)
+	case to.CanUint() && isWhole && i >= 0 && !to.OverflowUint(uint64(i)):
+		to.SetUint(uint64(i))
+	case to.CanFloat() && isNumber:
+		to.SetFloat(n.float)
+	default:
+		return to, false
+	}
+	return to, true
+}
+
+// wanted names the type of a parameter for an error.
+func wanted(t reflect.Type) string {
+	zero := reflect.Zero(t)
+	switch {
+	case t == reflect.TypeFor[number]():
+		return "a number; a text has to be parsed first"
+	case zero.CanInt(), zero.CanUint():
+		return "a whole number"
+	case t.Kind() == reflect.Map:
+		return "a map"
+	case t == reflect.TypeFor[[]string]():
+		return "a list of texts, as split returns it"
+	}
+	return describe(zero.Interface())
+}
+
+// invoke calls the function, and returns its result as a template holds it.
+func (f *function) invoke(in []reflect.Value) (any, error) {
+	out := f.fn.Call(in)
+	if len(out) == 2 && !out[1].IsNil() {
+		return nil, out[1].Interface().(error) //nolint:forcetypeassert // a second result is always an error
+	}
+	result := out[0].Interface()
+	switch v := result.(type) {
+	case number:
+		return v.value(), nil
+	case float64:
+		if !finite(v) {
+			return nil, errNotFinite
+		}
+		return fromFloat(v, fraction).value(), nil
+	}
+	if list := reflect.ValueOf(result); list.Kind() == reflect.Slice && list.IsNil() { // JSON would write null
+		return reflect.MakeSlice(list.Type(), 0, 0).Interface(), nil
+	}
+	return result, nil
+}
+
+// measureArguments refuses arguments that are too large together, or hold something that the function would write wrongly.
+func (r *run) measureArguments(f *function, args []any) (size, error) {
+	s := size{left: 2 * maxRead, checksUTF8: f.is(needsUTF8)}
+	switch {
+	case f.is(shallow):
+		return s, r.charge(methodCost)
+	case f.is(merges):
+		return s, r.allocateMerged(args[1:])
+	case f.is(prints) && len(args) == 2 && args[0] == "%T":
+		return s, nil
+	}
 	// A list or map was measured when it was made. Skipping one keeps a loop of look-ups in a large map linear.
-	skip := !prints && !r.changed
+	writes := f.is(prints | quotes | encodes)
+	skip := !writes && !r.changed
 	for _, arg := range args {
-		if kind := arg.Kind(); skip && (kind == reflect.Map || kind == reflect.Slice) {
+		if skip && (isList(arg) || reflect.ValueOf(arg).Kind() == reflect.Map) {
 			skip = false
 			continue
 		}
 		s.take(arg, 0)
 	}
-	if prints && s.text > MaxText && !s.deep {
-		return errLong
+	switch {
+	case writes && s.text > MaxText && !s.deep:
+		return s, errLong
+	case s.err() != nil:
+		return s, s.err()
+	case f.is(encodes) && s.left < 2*maxRead-2*MaxText:
+		return s, errTooLarge
+	case f.is(quotes|encodes) && s.absent, f.is(quotes) && s.null:
+		return s, errElement
+	case f.is(quotes) && s.notation:
+		return s, errNotation
+	case s.notUTF8:
+		return s, errNotUTF8
 	}
-	return s.err()
+	return s, nil
+}
+
+// checkResult refuses a result that hides a failure, and charges the others.
+func (r *run) checkResult(f *function, args []any, result any) error {
+	text, isText := result.(string)
+	switch {
+	case f.is(parses):
+		if err := r.required(args, result); err != nil {
+			return err
+		}
+	case f.is(hasDefault) && isText && (len(args) > 1 || !f.is(mayRequire)):
+		r.optional.add(r.texts, text)
+	case f.is(cuts) && !utf8.ValidString(text) && !slices.ContainsFunc(args, notUTF8):
+		return errors.New("it would cut a character in two")
+	}
+	if f.is(shallow | merges) {
+		return nil
+	}
+	return r.allocate(result, f.is(shares))
+}
+
+func notUTF8(v any) bool {
+	text, _ := v.(string)
+	return !utf8.ValidString(text)
 }
 
 // allocate charges what a function returns: a text that is doubled forty times would fill any memory.
-func (r *run) allocate(v reflect.Value, shares bool) error {
-	if v.Kind() == reflect.Interface {
-		v = v.Elem()
-	}
-	if v.Kind() == reflect.String && v.Len() > MaxText {
+func (r *run) allocate(v any, shared bool) error {
+	if text, ok := v.(string); ok && len(text) > MaxText {
 		return errLong
 	}
 	s := size{left: maxRead}
@@ -144,14 +259,14 @@ func (r *run) allocate(v reflect.Value, shares bool) error {
 	if err := s.err(); err != nil {
 		return err
 	}
-	if kind := v.Kind(); shares && (kind == reflect.Slice || kind == reflect.Map) {
-		return r.charge(v.Len() * overhead)
+	if c := reflect.ValueOf(v); shared && (c.Kind() == reflect.Slice || c.Kind() == reflect.Map) {
+		return r.charge(c.Len() * overhead)
 	}
 	return r.charge(maxRead - s.left + s.maps*mapOverhead)
 }
 
 // allocateMerged charges the entries that a merge may add to a map. What they hold was charged when it was made.
-func (r *run) allocateMerged(from []reflect.Value) error {
+func (r *run) allocateMerged(from []any) error {
 	s := size{left: maxRead}
 	for _, v := range from {
 		s.take(v, 0)
@@ -171,7 +286,7 @@ func (r *run) charge(bytes int) error {
 }
 
 // returned charges the result of a method, and passes it on. Methods belong to scratch, to times and to versions.
-func (r *run) returned(method string, result reflect.Value) (reflect.Value, error) {
+func (r *run) returned(method string, result any) (any, error) {
 	err := r.charge(methodCost)
 	switch {
 	case err != nil, method == "Get": // what scratch has was charged when it was made
@@ -181,58 +296,4 @@ func (r *run) returned(method string, result reflect.Value) (reflect.Value, erro
 		err = r.allocate(result, method == "MapValues")
 	}
 	return result, err
-}
-
-// comparisons replace eq and ne of text/template, which print lists and maps into their errors: with their secrets, at any size, and
-// without end if a map holds itself. The others are replaced for the sake of whole numbers.
-var comparisons = template.FuncMap{
-	"lt": ordering(func(order int) bool { return order < 0 }),
-	"le": ordering(func(order int) bool { return order <= 0 }),
-	"gt": ordering(func(order int) bool { return order > 0 }),
-	"ge": ordering(func(order int) bool { return order >= 0 }),
-	"eq": equal,
-	"ne": func(a, b any) (bool, error) {
-		same, err := equal(a, b)
-		return !same, err
-	},
-}
-
-var builtinEqual = template.Must(template.New("").Parse("{{ if eq .A .B }}same{{ end }}"))
-
-// equal reports whether a is equal to one of the others, by the rules of text/template.
-func equal(a any, others ...any) (bool, error) {
-	if len(others) == 0 {
-		return false, errors.New("missing argument for comparison")
-	}
-	for _, b := range others {
-		if same, err := equalTo(asFloat(a), asFloat(b)); same || err != nil {
-			return same, err
-		}
-	}
-	return false, nil
-}
-
-func equalTo(a, b any) (bool, error) {
-	switch a.(type) {
-	case string, int, bool:
-		if reflect.TypeOf(a) == reflect.TypeOf(b) {
-			return a == b, nil
-		}
-	}
-	var out strings.Builder
-	if err := builtinEqual.Execute(&out, struct{ A, B any }{emptied(a), emptied(b)}); err != nil {
-		return false, fmt.Errorf("incompatible types for comparison: %T and %T", a, b)
-	}
-	return out.Len() > 0, nil
-}
-
-// emptied returns a list or map without its content, on which no comparison depends, and anything else as it is.
-func emptied(v any) any {
-	switch value := reflect.ValueOf(v); {
-	case value.Kind() == reflect.Map && !value.IsNil():
-		return reflect.MakeMap(value.Type()).Interface()
-	case value.Kind() == reflect.Slice:
-		return value.Slice(0, 0).Interface()
-	}
-	return v
 }

@@ -73,12 +73,17 @@ func TestComparisonsAreThoseOfTextTemplate(t *testing.T) {
 	operands := []any{nil, "a", "b", 1, 2, int64(1), uint64(1), -1, 1.0, true, []any{"hunter2"}, []any(nil), map[string]any{"a": "hunter2"},
 		map[string]any(nil), pair, &Pair{}, (*Pair)(nil), KV{"a", "hunter2"}}
 	const text = `{{ eq .A .B }} {{ ne .A .B }} {{ eq .A .B .A }} {{ eq .A nil }} {{ .A | eq .None }}`
-	theirs, ours := template.Must(template.New("").Parse(text)), template.Must(template.New("").Funcs(comparisons).Parse(text))
+	theirs, ours := template.Must(template.New("").Parse(text)), template.Must(template.New("").Funcs(builtins).Parse(text))
 	for _, a := range operands {
 		for _, b := range operands {
 			var want, got strings.Builder
 			data := map[string]any{"A": a, "B": b}
-			wantErr, err := theirs.Execute(&want, data), ours.Execute(&got, data)
+			err := ours.Execute(&got, data)
+			x, isNumber := numberOf(a)
+			if y, ok := numberOf(b); ok && isNumber { // we compare by value, as text/template does for floats
+				data = map[string]any{"A": x.float, "B": y.float}
+			}
+			wantErr := theirs.Execute(&want, data)
 			if got.String() != want.String() || (err == nil) != (wantErr == nil) || strings.Contains(fmt.Sprint(err), "hunter2") {
 				t.Errorf("%#v and %#v: got %q, %v; want %q, %v", a, b, got.String(), err, want.String(), wantErr)
 			}

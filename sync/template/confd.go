@@ -3,10 +3,11 @@ package template
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
+	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"text/template"
 	"time"
@@ -18,9 +19,6 @@ import (
 
 // KV is a value as templates of confd see it.
 type KV struct{ Key, Value string }
-
-// kvs is what gets returns. confd's reverse leaves it as it is, unlike the []KV of sortKVByLength.
-type kvs []KV
 
 // confd returns the functions of confd that need nothing but the store and this host.
 func (r *run) confd() template.FuncMap {
@@ -51,7 +49,7 @@ func (r *run) confd() template.FuncMap {
 
 		"base": path.Base, "dir": path.Dir,
 		"map":  dict,
-		"json": parseObject, "jsonArray": parseArray,
+		"json": unmarshal[map[string]any], "jsonArray": unmarshal[[]any],
 		"split":      splitAll,
 		"join":       join,
 		"replace":    replace,
@@ -59,14 +57,10 @@ func (r *run) confd() template.FuncMap {
 		"trimSuffix": strings.TrimSuffix,
 		"atoi":       atoi,
 		"reverse":    reverse, "sortByLength": sortByLength, "sortKVByLength": sortKVByLength,
-		"add": func(a, b int) int { return a + b },
-		"sub": func(a, b int) int { return a - b },
-		"mul": func(a, b int) int { return a * b },
-		"div": func(a, b int) int { return a / b },
-		"mod": func(a, b int) int { return a % b },
+		"add": sum.apply, "sub": difference.apply, "mul": product.apply, "div": quotient.apply, "mod": remainder.apply,
 		"seq": seq,
 
-		"dict": dict, "fromJson": parseText, "trimPrefix": strings.TrimPrefix, "camelcase": camelcase,
+		"dict": dict, "fromJson": unmarshal[any], "trimPrefix": strings.TrimPrefix, "camelcase": camelcase,
 		"hostname": r.hostname, "include": r.include,
 	})
 	return functions
@@ -98,12 +92,12 @@ func (r *run) exactly(key string) (Value, bool, error) {
 }
 
 // gets returns the values whose keys match a pattern of path.Match.
-func (r *run) gets(pattern string) (kvs, error) {
+func (r *run) gets(pattern string) ([]KV, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
 	_, values, err := r.list(keyAbove(pattern), true)
-	list := kvs{}
+	list := []KV{}
 	for _, v := range values {
 		key := "/" + r.keyOf(v.Path)
 		if ok, _ := path.Match(pattern, key); ok {
@@ -177,9 +171,9 @@ func dict(list ...any) (map[string]any, error) {
 	}
 	m := map[string]any{}
 	for i := 0; i < len(list); i += 2 {
-		key, ok := list[i].(string)
+		key, ok := textOf(list[i])
 		if !ok {
-			return nil, errors.New("keys must be strings")
+			return nil, fmt.Errorf("a key is %s: want a text", describe(list[i]))
 		}
 		m[key] = list[i+1]
 	}
@@ -195,27 +189,17 @@ func seq(first, last int) ([]int, error) {
 	return append(list, last), err
 }
 
-func atoi(s string) (int, error) {
-	n, err := strconv.Atoi(s)
-	if err != nil {
-		return 0, errNumber
+// reverse returns a list in the opposite order, and of the same type.
+func reverse(list any) (any, error) {
+	if !isList(list) {
+		return nil, fmt.Errorf("want a list, not %s", describe(list))
 	}
-	return n, nil
-}
-
-// reverse reverses a list of texts, or what sortKVByLength returns. As in confd, everything else stays as it is.
-func reverse(list any) any {
-	switch list := list.(type) {
-	case []string:
-		list = slices.Clone(list)
-		slices.Reverse(list)
-		return list
-	case []KV:
-		list = slices.Clone(list)
-		slices.Reverse(list)
-		return list
+	from := reflect.ValueOf(list)
+	to := reflect.MakeSlice(from.Type(), from.Len(), from.Len())
+	for i := range from.Len() {
+		to.Index(i).Set(from.Index(from.Len() - 1 - i))
 	}
-	return list
+	return to.Interface(), nil
 }
 
 func sortByLength(list []string) []string {

@@ -15,7 +15,7 @@ var sharedFunctions = template.FuncMap{
 	"printf": printf, "print": fmt.Sprint, "println": fmt.Sprintln,
 	"html": template.HTMLEscaper, "js": template.JSEscaper, "urlquery": template.URLQueryEscaper,
 	"toLower": strings.ToLower, "toUpper": strings.ToUpper,
-	"base64Encode": base64Encode, "base64Decode": base64Decode, "parseBool": parseBool,
+	"base64Encode": base64Encode, "base64Decode": base64Decode, "parseBool": parseBool, "shellQuote": shellQuote,
 }
 
 // consul returns the functions of consul-template that need nothing but the store and this host.
@@ -47,14 +47,14 @@ func (r *run) consul() template.FuncMap {
 		"byKey": byKey, "explode": explode, "explodeMap": explodeMap,
 		"mergeMap": mergeMap, "mergeMapWithOverride": mergeMapWithOverride,
 		"in":             in,
-		"contains":       func(v, list any) bool { return in(list, v) },
-		"containsAll":    func(v []any, list any) bool { return count(v, list) == len(v) },
-		"containsAny":    func(v []any, list any) bool { return count(v, list) > 0 },
-		"containsNone":   func(v []any, list any) bool { return count(v, list) == 0 },
-		"containsNotAll": func(v []any, list any) bool { return count(v, list) < len(v) },
+		"contains":       func(v, list any) (bool, error) { return in(list, v) },
+		"containsAll":    counting(func(found, all int) bool { return found == all }),
+		"containsAny":    counting(func(found, _ int) bool { return found > 0 }),
+		"containsNone":   counting(func(found, _ int) bool { return found == 0 }),
+		"containsNotAll": counting(func(found, all int) bool { return found < all }),
 		"loop":           loop,
 
-		"add": sum, "subtract": difference, "multiply": product, "divide": quotient, "modulo": remainder,
+		"add": sum.piped, "subtract": difference.piped, "multiply": product.piped, "divide": quotient.piped, "modulo": remainder.piped,
 		"minimum": minimum, "maximum": maximum,
 
 		"join":       func(sep string, list []string) (string, error) { return join(list, sep) },

@@ -46,19 +46,19 @@ func TestG10_NoFunctionMakesMuchOfLittle(t *testing.T) {
 			}
 			r.parsed, r.foreign = template.New("t"), errForeign
 			if set == Confd {
-				return r, r.guarded(r.confd())
+				return r, r.confd()
 			}
-			return r, r.guarded(r.consul())
+			return r, r.consul()
 		}
 		r, functions := newFunctions()
 		for _, name := range slices.Sorted(maps.Keys(functions)) {
-			f := reflect.ValueOf(functions[name])
+			f := &function{reflect.ValueOf(functions[name]), traitsOf(name)}
 			for range *functionCalls {
 				r.bounds = bounds{}
-				args, described := drawArguments(random, f.Type(), pool)
+				args, described := drawArguments(random, f.fn.Type(), pool)
 				bytes := allocatedBy(func() {
-					defer func() { _ = recover() }() // that is how they refuse
-					f.Call(args)
+					defer func() { _ = recover() }() // that is how some refuse
+					_, _ = r.call(f, args)
 				})
 				if bytes > 16*MaxText {
 					t.Errorf("%s%s allocated %d MiB", name, described, bytes>>20)
@@ -69,7 +69,7 @@ func TestG10_NoFunctionMakesMuchOfLittle(t *testing.T) {
 }
 
 // drawArguments draws arguments of the right types. A parameter for which the pool has none gets its zero value.
-func drawArguments(random *rand.Rand, f reflect.Type, pool []any) (args []reflect.Value, described string) {
+func drawArguments(random *rand.Rand, f reflect.Type, pool []any) (args []any, described string) {
 	types := slices.Collect(f.Ins())
 	if f.IsVariadic() {
 		types = append(types[:len(types)-1], slices.Repeat([]reflect.Type{types[len(types)-1].Elem()}, 1+random.IntN(3))...)
@@ -77,7 +77,7 @@ func drawArguments(random *rand.Rand, f reflect.Type, pool []any) (args []reflec
 	for _, want := range types {
 		arg := reflect.Zero(want)
 		for _, i := range random.Perm(len(pool)) {
-			if v := reflect.ValueOf(pool[i]); v.Type().AssignableTo(want) {
+			if v := reflect.ValueOf(pool[i]); v.Type().AssignableTo(want) || (want == reflect.TypeFor[number]() && (v.CanInt() || v.CanFloat())) {
 				arg, described = v, described+fmt.Sprintf(" pool[%d]", i)
 				break
 			}
@@ -85,7 +85,7 @@ func drawArguments(random *rand.Rand, f reflect.Type, pool []any) (args []reflec
 		if m, ok := arg.Interface().(map[string]any); ok { // functions change it
 			arg = reflect.ValueOf(maps.Clone(m))
 		}
-		args = append(args, arg)
+		args = append(args, arg.Interface())
 	}
 	return args, described
 }

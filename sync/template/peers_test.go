@@ -9,18 +9,20 @@ import (
 
 // TestPeers compares results with those of the programs whose templates work here. testdata/peers.txt has values ("/path text"),
 // then templates and what consul-template and confd made of them with these values ("template => text", or "error"). The results were
-// written by the functions of these programs, in the versions that the headings name; do not write them by hand.
+// written by the functions of these programs, in the versions that the headings name; do not write them by hand. Where such a result is
+// wrong, the next line has ours ("here => text").
 func TestPeers(t *testing.T) {
 	b, err := os.ReadFile("testdata/peers.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	store, functions, cases := values{}, Consul, 0
-	for i, line := range strings.Split(string(b), "\n") {
+	lines := strings.Split(string(b), "\n")
+	for i, line := range lines {
 		if strings.HasPrefix(line, "# confd") {
 			functions = Confd
 		}
-		if line == "" || line[0] == '#' {
+		if line == "" || line[0] == '#' || strings.HasPrefix(line, "here => ") {
 			continue
 		}
 		if line[0] == '/' {
@@ -33,11 +35,14 @@ func TestPeers(t *testing.T) {
 		}
 		cases++
 		at := strings.LastIndex(line, " => ")
-		want, failed := strconv.Unquote(line[at+4:])
-		want = strings.ReplaceAll(want, "1.2345678901e+10", "12345678901") // the one intended difference: whole numbers keep their digits
+		result, corrected := strings.CutPrefix(lines[i+1], "here => ")
+		if !corrected {
+			result = line[at+4:]
+		}
+		want, failed := strconv.Unquote(result)
 		got, err := Render(t.Context(), Template{Name: "peers", Text: line[:at], Functions: functions}, store)
 		if (err != nil) != (failed != nil) || err == nil && string(got.Text) != want {
-			t.Errorf("line %d: %s\n got %q, %v\nwant %s", i+1, line[:at], got.Text, err, line[at+4:])
+			t.Errorf("line %d: %s\n got %q, %v\nwant %s", i+1, line[:at], got.Text, err, result)
 		}
 	}
 	if cases < 200 {

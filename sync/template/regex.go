@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"unicode"
 )
 
 // Limits of regular expressions, in instructions of their program.
@@ -99,6 +100,9 @@ func regexReplaceAll(pattern, to, s string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if !hasGroups(re, to) {
+		return "", errors.New("the replacement names a group that the pattern lacks: write ${1}x for a group before a letter, and $$ for a dollar sign")
+	}
 	most := min(maxSteps, maxCaptures/(re.NumSubexp()+1))
 	matches := re.FindAllStringSubmatchIndex(s, most+1)
 	if len(matches) > most {
@@ -117,4 +121,25 @@ func regexReplaceAll(pattern, to, s string) (string, error) {
 		}
 	}
 	return string(out) + s[end:], nil
+}
+
+// hasGroups reports whether a pattern has all groups that a replacement names. regexp would replace the others by nothing.
+func hasGroups(re *regexp.Regexp, to string) bool {
+	for _, rest, more := strings.Cut(to, "$"); more; _, rest, more = strings.Cut(rest, "$") {
+		if strings.HasPrefix(rest, "$") {
+			rest = rest[1:]
+			continue
+		}
+		start, braced := strings.CutPrefix(rest, "{")
+		after := strings.TrimLeftFunc(start, func(c rune) bool { return unicode.IsLetter(c) || unicode.IsDigit(c) || c == '_' })
+		name := start[:len(start)-len(after)]
+		if name == "" || (braced && !strings.HasPrefix(after, "}")) { // it stays as it is
+			continue
+		}
+		number, isNumber := plainInt(name)
+		if (!isNumber || number > re.NumSubexp()) && re.SubexpIndex(name) < 0 {
+			return false
+		}
+	}
+	return true
 }

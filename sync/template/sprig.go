@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"text/template"
-	"time"
 
 	"github.com/Masterminds/sprig/v3"
 )
@@ -29,34 +28,22 @@ func (r *run) sprigs() template.FuncMap {
 	for _, name := range nondeterministic {
 		delete(functions, name)
 	}
-	texts := functions["toStrings"].(func(any) []string)                       //nolint:forcetypeassert // it is part of sprig's interface
-	wrap := functions["wrapWith"].(func(int, string, string) string)           //nolint:forcetypeassert // see above
-	split := functions["splitn"].(func(string, int, string) map[string]string) //nolint:forcetypeassert // see above
+	wrap := functions["wrapWith"].(func(int, string, string) string)           //nolint:forcetypeassert // it is part of sprig's interface
+	split := functions["splitn"].(func(string, int, string) map[string]string) //nolint:forcetypeassert // it is part of sprig's interface
 	splitn := func(sep string, n int, s string) (map[string]string, error) {
 		if _, err := splitAll(s, sep); err != nil {
 			return nil, err
 		}
 		return split(sep, n, s), nil
 	}
-	for _, name := range takeFloats {
-		functions[name] = converting(functions[name], func(w whole) any { return w.float() })
-	}
-	for _, name := range takeIntegers {
-		functions[name] = converting(functions[name], whole.integer)
-	}
-	has := functions["has"].(func(any, any) bool)             //nolint:forcetypeassert // see above
-	without := functions["without"].(func(any, ...any) []any) //nolint:forcetypeassert // see above
-	functions["has"] = func(element, list any) bool { return has(asFloat(element), list) || has(asWhole(element), list) }
-	functions["mustHas"] = functions["has"]
-	functions["without"] = func(list any, omit ...any) []any {
-		var forms []any
-		for _, v := range omit {
-			forms = append(forms, asFloat(v), asWhole(v))
-		}
-		return without(list, forms...)
-	}
 	for name, fn := range functions {
 		functions[name] = checked(fn, nil)
+	}
+	for _, name := range strings.Fields("first last rest initial reverse compact append push prepend") {
+		replaceWithMust(functions, name, checked(functions[name], listAt(0)))
+	}
+	for name, fn := range strictSprigs(functions) {
+		replaceWithMust(functions, name, fn)
 	}
 	for name, fn := range (template.FuncMap{
 		"repeat":  repeat,
@@ -82,9 +69,8 @@ func (r *run) sprigs() template.FuncMap {
 			case 3:
 				return countable(p[0], p[2], p[1])
 			}
-			return nil
+			return errors.New("want one, two or three numbers")
 		}),
-		"uniq": checked(functions["uniq"], short), "without": checked(functions["without"], short),
 		"semver": checked(functions["semver"], brief), "semverCompare": checked(functions["semverCompare"], brief),
 		"regexMatch": regexMatch, "regexFind": regexFind, "regexFindAll": regexFindAll, "regexSplit": regexSplit,
 		"regexReplaceAll": func(pattern, s, to string) (string, error) { return regexReplaceAll(pattern, to, s) },
@@ -92,23 +78,20 @@ func (r *run) sprigs() template.FuncMap {
 			return regexReplaceAll(pattern, strings.ReplaceAll(to, "$", "$$"), s)
 		},
 		"toJson": toJSON(false, false), "toPrettyJson": toJSON(true, false), "toRawJson": toJSON(false, true),
-		"fromJson": parseText,
-		"keys":     keys, "values": valuesOf,
-		"durationRound": checked(functions["durationRound"], func(args []any) error {
-			if _, since := args[0].(time.Time); since {
-				return errors.New("the result would be another one each time")
-			}
-			return nil
-		}),
+		"keys": keys, "values": valuesOf,
 		"fail": r.fail,
 	}) {
-		functions[name] = fn
-		if must := "must" + strings.ToUpper(name[:1]) + name[1:]; functions[must] != nil {
-			functions[must] = fn
-		}
+		replaceWithMust(functions, name, fn)
 	}
-	functions["fromJson"] = func(s string) any { v, _ := parseText(s); return v } // what is not valid is nothing
 	return functions
+}
+
+// replaceWithMust replaces a function, and its twin that sprig calls mustName.
+func replaceWithMust(functions template.FuncMap, name string, fn any) {
+	functions[name] = fn
+	if must := "must" + strings.ToUpper(name[:1]) + name[1:]; functions[must] != nil {
+		functions[must] = fn
+	}
 }
 
 var errArguments = errors.New("it does not take these values")
@@ -162,17 +145,6 @@ func countable(args ...any) error {
 	return nil
 }
 
-// short checks the arguments of functions that compare all elements with each other.
-func short(args []any) error {
-	const most = 10_000
-	for _, a := range args {
-		if v := reflect.ValueOf(a); v.Kind() == reflect.Slice && v.Len() > most {
-			return fmt.Errorf("want lists of up to %d elements", most)
-		}
-	}
-	return nil
-}
-
 // brief checks the arguments of functions that parse versions, which takes a thousand times the memory of the text.
 func brief(args []any) error {
 	for _, a := range args {
@@ -200,8 +172,6 @@ func pad(spaces int, s string) (string, error) {
 	s, err = replace(s, "\n", "\n"+before, -1)
 	return before + s, err
 }
-
-func parseText(s string) (any, error) { return unmarshal[any](s) }
 
 // keys returns the keys of maps in order. sprig has them in any order, which would change the file each time.
 func keys(all ...map[string]any) []string {

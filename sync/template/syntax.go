@@ -7,18 +7,23 @@ import (
 	"strings"
 )
 
-// syntaxError is the error of a function that parses a text. Its message quotes nothing of the text, which may be a secret.
-type syntaxError struct {
+// textError is the error of a function that parses a text. Its message quotes nothing of the text, which may be a secret.
+type textError struct {
 	text   string
-	format string
-	line   int // 0: unknown
+	reason string
+	line   int    // 0: unknown
+	hint   string // may be empty
 }
 
-func (e *syntaxError) Error() string {
-	if e.line == 0 {
-		return "it is not valid " + e.format
+func (e *textError) Error() string {
+	message := e.reason
+	if e.line > 0 {
+		message += fmt.Sprintf(", near its line %d", e.line)
 	}
-	return fmt.Sprintf("it is not valid %s, near its line %d", e.format, e.line)
+	if e.hint != "" {
+		message += ": " + e.hint
+	}
+	return message
 }
 
 // lineAt returns the number of the line that has a byte of a text.
@@ -29,11 +34,11 @@ func lineAt(text string, offset int) int {
 // readText is the content of a path that a rendering has read.
 type readText struct{ path, text string }
 
-// whichValue returns the end of a message that names the value behind a syntaxError. It is empty for other errors, and for a text that
+// whichValue returns the end of a message that names the value behind a textError. It is empty for other errors, and for a text that
 // the template has put together.
 func (r *run) whichValue(err error) string {
-	syntax, ok := errors.AsType[*syntaxError](err)
-	if !ok || syntax.text == "" {
+	syntax, ok := errors.AsType[*textError](err)
+	if !ok {
 		return ""
 	}
 	for _, v := range slices.Backward(r.texts) {

@@ -8,6 +8,7 @@
 //   - Values are data: text in them is never parsed as a template.
 //   - A template that the store or another user can change reads neither files nor environment variables of the host.
 //   - Rendering ends: the rounds of loops, the depth of templates, what is read and every text that is made are bounded.
+//   - The text is right, or there is none: no function turns an absent field or its own failure into text or zero.
 //   - Errors name paths, functions and places in the template. They quote no value.
 //
 // The version of the file follows from its text, so equal texts are no change. A Source keeps the values that it has read, and
@@ -137,6 +138,7 @@ type run struct {
 	foreign error // why the template may not read the host; nil: it may
 
 	placeholders placeholders
+	optional     optionalTexts
 	bounds
 }
 
@@ -154,6 +156,7 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	return &run{
 		ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
+		optional: optionalTexts{texts: map[string]bool{}},
 	}, nil
 }
 
@@ -166,7 +169,7 @@ func (r *run) execute() ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("functions %q: want %s or %s", r.t.Functions, Consul, Confd)
 	}
-	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(comparisons).Parse(r.t.Text)
+	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(builtins).Parse(r.t.Text)
 	if err != nil {
 		return nil, r.parseError(err)
 	}
@@ -205,7 +208,7 @@ var unsupported = []struct{ names, asks, instead string }{
 	{"plugin", "another program", "run the program by a timer that puts its result with syncagent put"},
 	{"writeToFile", "the disk", "make a template for each file"},
 	{"cget cgets cgetv cgetvs", "a key for encrypted values", "store the values as they are: the agents encrypt them in transit"},
-	{"spew_dump spew_printf spew_sdump spew_sprintf", "the memory of the program", `use printf "%#v"`},
+	{"spew_dump spew_printf spew_sdump spew_sprintf", "the memory of the program", "use toJSON"},
 }
 
 var undefined = lazyregexp.New(`function "(\w+)" not defined`)
@@ -239,8 +242,8 @@ func (r *run) parseError(err error) error {
 var (
 	// quoting matches where text/template puts a value into an error.
 	quoting = lazyregexp.New(`(?s)(range can't iterate over|can't use) .*`)
-	// showing matches what it says of shown, which is not in the template.
-	showing = lazyregexp.New(`executing .* error calling _shown: `)
+	// showing matches what it says of shown and ranged, which are not in the template.
+	showing = lazyregexp.New(`executing .* error calling _(shown|ranged): `)
 )
 
 // runError returns an error of text/template without the values that it quotes.
@@ -250,8 +253,8 @@ func runError(name string, err error) error {
 			return fmt.Errorf("%s: %w", name, bound)
 		}
 	}
-	text := added.ReplaceAllString(strings.TrimPrefix(err.Error(), "template: "), "")
-	if errors.Is(err, errAbsent) {
+	text := withoutAdded(strings.TrimPrefix(err.Error(), "template: "))
+	if showing.MatchString(text) {
 		return errors.New(showing.ReplaceAllString(text, ""))
 	}
 	return errors.New(quoting.ReplaceAllString(text, "$1 this value"))

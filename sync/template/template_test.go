@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -163,7 +162,7 @@ func TestRenderErrors(t *testing.T) {
 		{"no base64", `{{ key "secret" | base64Decode }}`, "not valid base64"},
 		{"no pattern", `{{ "x" | regexMatch (printf "[%s" (key "secret")) }}`, "regular expression"},
 		{"range over a text", `{{ range key "secret" }}{{ end }}`, "range can't iterate over this value"},
-		{"sum with a text", `{{ add 1 (key "secret") }}`, "want two numbers"},
+		{"sum with a text", `{{ add 1 (key "secret") }}`, "argument 2 is a text: want a number"},
 		{"no such template", `{{ executeTemplate (key "secret") }}`, "no template of this name"},
 		{"no such field", `{{ (key "secret").Field }}`, "can't evaluate field Field in type string"},
 		{"out of range", `{{ index (key "list" | parseJSON) 5 }}`, "out of range"},
@@ -270,7 +269,7 @@ func TestG10_TemplatesEnd(t *testing.T) {
 		for range 16 {
 			empty = []any{empty, empty}
 		}
-		if measure(reflect.ValueOf(empty), 1<<10) == nil {
+		if measure(empty, 1<<10) == nil {
 			t.Error("only texts are counted")
 		}
 	})

@@ -8,15 +8,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"reflect"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
-
-	"syncagent/internal/lazyregexp"
 )
 
 // Functions of texts. Their errors quote no argument: it may be a secret. Those that can make much of little work out the size
@@ -100,50 +95,6 @@ func indent(spaces int, s string) (string, error) {
 
 // title makes the first letter of every word a capital.
 func title(s string) string { return cases.Title(language.Und, cases.NoLower).String(s) }
-
-// wide matches a verb with a width or a precision of four digits.
-var wide = lazyregexp.New(`%[-+# 0-9.\[\]*]*\d{4}`)
-
-// printf is that of fmt for formats that cannot make much of little.
-func printf(format string, args ...any) (string, error) {
-	if format == "%T" && len(args) == 1 {
-		return fmt.Sprintf("%T", asFloat(args[0])), nil
-	}
-	verbs := strings.ReplaceAll(format, "%%", "")
-	longest, padding := 1000, widest(verbs) // every element of a list is padded
-	for _, a := range args {
-		s := size{left: maxRead}
-		s.take(reflect.ValueOf(a), 0)
-		longest = max(longest, maxRead-s.left+s.items*padding)
-		if n := reflect.ValueOf(a); n.CanInt() && (n.Int() > 999 || n.Int() < -999) && strings.Contains(format, "*") {
-			return "", errWide
-		}
-	}
-	if wide.MatchString(verbs) || strings.Count(verbs, "%")*longest > 4*MaxText {
-		return "", errWide
-	}
-	return fmt.Sprintf(format, args...), nil
-}
-
-// padded matches the start of a verb up to its last width or precision.
-var padded = lazyregexp.New(`%[-+# 0-9.\[\]*]*[0-9*]`)
-
-// widest returns at least the largest width or precision of a format whose numbers have up to three digits.
-func widest(format string) (width int) {
-	for at := padded.FindStringIndex(format); at != nil; at = padded.FindStringIndex(format) {
-		for number := range strings.FieldsFuncSeq(format[at[0]:at[1]], func(c rune) bool { return c != '*' && !unicode.IsDigit(c) }) {
-			n, err := strconv.Atoi(number)
-			if err != nil || n > 999 {
-				return 999
-			}
-			width = max(width, n)
-		}
-		format = format[at[1]:]
-	}
-	return width
-}
-
-var errWide = errors.New("the result could be too long: want widths up to 999, and fewer verbs")
 
 func base64Encode(s string) string    { return base64.StdEncoding.EncodeToString([]byte(s)) }
 func base64URLEncode(s string) string { return base64.URLEncoding.EncodeToString([]byte(s)) }

@@ -1,0 +1,146 @@
+package template
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// A field that does not exist is absent, which text/template represents as nil. A field that is null has a type of its own, because
+// encoders may write it. Both are false, and may be tested, compared and passed on. Every other use is an error.
+
+// null is the null of JSON and YAML. It is a nil map, so that its fields are absent.
+type null map[string]any
+
+// noText is an absent entry where consul-template gives an empty text, as in the map of splitToMap. It is equal to "".
+type noText string
+
+// Format implements fmt.Formatter.
+func (null) Format(s fmt.State, verb rune) { fmt.Fprintf(s, fmt.FormatString(s, verb), nil) }
+
+// Format implements fmt.Formatter.
+func (noText) Format(s fmt.State, verb rune) { null(nil).Format(s, verb) }
+
+var (
+	// errAbsent is wrapped when a template uses something that does not exist.
+	errAbsent   = errors.New("not there, or null")
+	errArgument = fmt.Errorf("an argument is %w: test it first, with `with` or `if`", errAbsent)
+	errElement  = fmt.Errorf("an element of an argument is %w: test it first, with `with` or `if`", errAbsent)
+)
+
+func isNull(v any) bool { _, is := v.(null); return is }
+
+// missing reports whether a value is absent or null.
+func missing(v any) bool {
+	switch v.(type) {
+	case nil, noText:
+		return true
+	case string:
+		return false
+	}
+	value := reflect.ValueOf(v) // what byKey returns has nil maps and pointers for absent entries
+	return (value.Kind() == reflect.Map || value.Kind() == reflect.Pointer) && value.IsNil()
+}
+
+// withField returns the receiver of a field. text/template would give "" for an entry that a map of texts lacks.
+func withField(receiver reflect.Value, name string) reflect.Value {
+	if !receiver.IsValid() {
+		return receiver
+	}
+	if texts, ok := receiver.Interface().(map[string]string); ok {
+		if _, there := texts[name]; !there {
+			return reflect.ValueOf(map[string]noText{})
+		}
+	}
+	return receiver
+}
+
+// ranged returns what a range runs over. text/template would take an absent list for an empty one.
+func (r *run) ranged(pipe string, variables int, v any) (any, error) {
+	switch v := v.(type) {
+	case numbered:
+		return v.inOrder(variables), nil
+	case written:
+		if n, ok := wholeOf(v); ok {
+			return n, nil
+		}
+		return nil, fmt.Errorf("{{ range %s }}: range can't iterate over %s", pipe, describe(v))
+	}
+	if missing(v) && len(r.missing) == 0 { // else the template continues, to name all values that are missing
+		return nil, fmt.Errorf("{{ range %s }}: the list is %w: if it is optional, use {{ with %[1]s }}{{ range . }}...{{ end }}{{ end }}", pipe, errAbsent)
+	}
+	return v, nil
+}
+
+// shown returns what is to be printed, unless text/template would write <no value>, an address or Go's notation of a map.
+func (r *run) shown(pipe string, v any) (any, error) {
+	if missing(v) {
+		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
+	}
+	if f, ok := v.(float64); ok { // of a method
+		return fromFloat(f, fraction).value(), nil
+	}
+	var standsIn error
+	s := size{left: 2 * MaxText, visit: func(text string) { standsIn = cmp.Or(standsIn, r.placeholders[text]) }}
+	s.take(v, 0)
+	switch {
+	case s.err() != nil:
+		return nil, s.err()
+	case s.null || s.absent:
+		return nil, fmt.Errorf("{{ %s }} has an element that is %w: print the others one by one, or write it as JSON", pipe, errAbsent)
+	case s.notation:
+		return nil, fmt.Errorf("{{ %s }}: %w", pipe, errNotation)
+	case standsIn != nil:
+		return nil, fmt.Errorf("{{ %s }}: %w", pipe, standsIn)
+	}
+	return v, nil
+}
+
+// Parsers turn an empty text into zero or an empty map, and `with` skips null. A template may rely on that for a text that it has
+// declared optional: a literal, or the result of a function with a default. Anywhere else it would hide a broken value.
+
+// optionalTexts holds those texts. It knows a text by its content, and the latest source counts.
+type optionalTexts struct {
+	texts map[string]bool
+	seen  int // how many of the values that the rendering has read are taken into account
+}
+
+func (o *optionalTexts) add(read []readText, text string) {
+	o.forget(read)
+	o.texts[text] = true
+}
+
+func (o *optionalTexts) has(read []readText, text string) bool {
+	o.forget(read)
+	return o.texts[text]
+}
+
+func (o *optionalTexts) forget(read []readText) {
+	for _, v := range read[o.seen:] {
+		delete(o.texts, v.text)
+		delete(o.texts, strings.TrimSpace(v.text))
+	}
+	o.seen = len(read)
+}
+
+// required returns an error if a parser has made nothing of a text that is not optional.
+func (r *run) required(args []any, result any) error {
+	if !isNull(result) && !slices.Contains(args, "") {
+		return nil
+	}
+	text, _ := textOf(args[len(args)-1])
+	if isNull(result) && text != "" {
+		return r.unlessOptional(text, "it parses as null")
+	}
+	return r.unlessOptional("", "it is empty")
+}
+
+func (r *run) unlessOptional(text, reason string) error {
+	if len(r.missing) > 0 || r.optional.has(r.texts, text) {
+		return nil
+	}
+	return &textError{text: text, reason: reason + ": if the value is optional, read it with a default"}
+}
