@@ -1,6 +1,7 @@
 package template
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -137,11 +138,14 @@ var otherType = lazyregexp.New(`^([-+]?(0b[01_]+|0o[0-7_]+|0x[\da-fA-F_]+|(\d[\d
 
 // misread reports whether some reader of YAML would take a text for something else, as the library writes it.
 func misread(text string) bool {
-	switch {
-	case text == "" || !utf8.ValidString(text): // it becomes !!binary
-		return false
-	case text == "=", text == "<<", strings.Contains(text, "\u2028"), strings.Contains(text, "\u2029"): // line ends only in YAML 1.1
-		return true
+	suspect := text == "=" || text == "<<" || strings.Contains(text, "\u2028") || strings.Contains(text, "\u2029") // line ends only in YAML 1.1
+	if text != "" && strings.IndexByte("+-.0123456789", text[0]) >= 0 && !suspect {
+		_, notFloat := strconv.ParseFloat(text, 64)
+		suspect = notFloat != nil && otherType.MatchString(text)
 	}
-	return strings.IndexByte("+-.0123456789", text[0]) >= 0 && otherType.MatchString(text)
+	if !suspect || !utf8.ValidString(text) { // other bytes become !!binary
+		return false
+	}
+	own, _ := yaml.Marshal(text) // a text always encodes
+	return !bytes.HasPrefix(own, []byte(`"`))
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"math/big"
 	"strconv"
 	"strings"
@@ -164,11 +163,11 @@ func (w written) MarshalTOML() ([]byte, error) {
 func (w written) MarshalYAML() (any, error) {
 	n := w.number()
 	mantissa, exponent, has := strings.Cut(strings.ToLower(n.text), "e")
-	switch {
-	case n.ofYAML || !has:
+	if n.ofYAML || !has {
 		return verbatim(n.String()), nil
-	case n.float != 0 && n.float == math.Trunc(n.float) && math.Abs(n.float) < exactFloats:
-		return int64(n.float), nil
+	}
+	if i, isWhole := n.int64(); isWhole && i != 0 {
+		return i, nil
 	}
 	// YAML 1.1 reads an exponent only after a point, and with a sign.
 	digits, part, _ := strings.Cut(mantissa, ".")
