@@ -24,7 +24,7 @@ func Parse(text []byte, o Options) (Node, error) {
 		o.Check = func(string, string) error { return nil }
 	}
 	parse := parseYAML
-	if json.Valid(text) && utf8.Valid(text) { // the parser of YAML refuses some escapes of JSON
+	if isJSON(text) { // the parser of YAML refuses some escapes of JSON
 		parse = parseJSON
 	}
 	top, err := parse(text, func() error { return o.Check("", "") })
@@ -32,6 +32,12 @@ func Parse(text []byte, o Options) (Node, error) {
 		return Node{}, err
 	}
 	return Node{depth: -1, options: &o}.visit("", top)
+}
+
+// isJSON reports whether a text is an object, a list or a string of JSON. Its other values are the same in YAML.
+func isJSON(text []byte) bool {
+	text = bytes.TrimLeft(text, " \t\r\n")
+	return len(text) > 0 && strings.IndexByte(`{["`, text[0]) >= 0 && json.Valid(text) && utf8.Valid(text)
 }
 
 // parseYAML returns the one document that has content. Empty ones do not count, since many files begin or end with ---.

@@ -77,11 +77,21 @@ func (r *run) ranged(pipe string, variables int, v any) (any, error) {
 
 // shown returns what is to be printed, unless text/template would write <no value>, an address or Go's notation of a map.
 func (r *run) shown(pipe string, v any) (any, error) {
+	switch scalar := v.(type) {
+	case string:
+		if r.placeholders[scalar] == nil {
+			return v, nil
+		}
+	case int, int64, bool:
+		return v, nil
+	case whole, written:
+		text, _ := textOf(v)
+		return text, nil
+	case float64: // of a method
+		return fromFloat(scalar, fraction).String(), nil
+	}
 	if missing(v) {
 		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
-	}
-	if f, ok := v.(float64); ok { // of a method
-		return fromFloat(f, fraction).value(), nil
 	}
 	var standsIn error
 	s := size{left: 2 * MaxText, visit: func(text string) { standsIn = cmp.Or(standsIn, r.placeholders[text]) }}

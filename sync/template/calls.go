@@ -124,13 +124,14 @@ func convert(arg any, want reflect.Type) (reflect.Value, bool) {
 	if v.IsValid() && v.Type().AssignableTo(want) {
 		return v, true
 	}
-	to := reflect.New(want).Elem()
 	n, isNumber := numberOf(arg)
+	if want == reflect.TypeFor[number]() {
+		return reflect.ValueOf(n), isNumber
+	}
+	to := reflect.New(want).Elem()
 	i, isWhole := wholeOf(arg)
 	switch {
 	case missing(arg):
-	case want == reflect.TypeFor[number]():
-		return reflect.ValueOf(n), isNumber
 	case want.Kind() == reflect.String:
 		text, ok := textOf(arg)
 		return reflect.ValueOf(text), ok
@@ -167,6 +168,12 @@ func wanted(t reflect.Type) string {
 
 // invoke calls the function, and returns its result as a template holds it.
 func (f *function) invoke(in []reflect.Value) (any, error) {
+	switch fn := f.fn.Interface().(type) { // the usual types, since a call by reflection takes longer than most functions
+	case func(string) string:
+		return fn(in[0].String()), nil
+	case func(string) (any, error):
+		return fn(in[0].String())
+	}
 	out := f.fn.Call(in)
 	if len(out) == 2 && !out[1].IsNil() {
 		return nil, out[1].Interface().(error) //nolint:forcetypeassert // a second result is always an error

@@ -98,6 +98,10 @@ func (w *yamlWriter) prepare(v any) any {
 		}
 	case null:
 		return nil
+	case map[string]any:
+		if m, ok := w.prepareUsual(v); ok {
+			return m
+		}
 	case *Pair:
 		return yaml.MapSlice{
 			{Key: "path", Value: w.prepare(v.Path)}, {Key: "key", Value: w.prepare(v.Key)},
@@ -122,6 +126,20 @@ func (w *yamlWriter) prepare(v any) any {
 	return v
 }
 
+// prepareUsual prepares a map whose names need nothing, which the library sorts faster. It returns false for other maps.
+func (w *yamlWriter) prepareUsual(m map[string]any) (map[string]any, bool) {
+	for name := range m {
+		if misread(name) {
+			return nil, false
+		}
+	}
+	prepared := make(map[string]any, len(m))
+	for name, element := range m {
+		prepared[name] = w.prepare(element)
+	}
+	return prepared, true
+}
+
 func yamlName(name string, hasNumbers bool) any {
 	if i, ok := plainInt(name); hasNumbers && ok {
 		return i
@@ -139,7 +157,8 @@ var otherType = lazyregexp.New(`^([-+]?(0b[01_]+|0o[0-7_]+|0x[\da-fA-F_]+|(\d[\d
 // misread reports whether some reader of YAML would take a text for something else, as the library writes it.
 func misread(text string) bool {
 	suspect := text == "=" || text == "<<" || strings.Contains(text, "\u2028") || strings.Contains(text, "\u2029") // line ends only in YAML 1.1
-	if text != "" && strings.IndexByte("+-.0123456789", text[0]) >= 0 && !suspect {
+	isAddress := strings.Count(text, ".") > 1
+	if text != "" && strings.IndexByte("+-.0123456789", text[0]) >= 0 && !suspect && !isAddress {
 		_, notFloat := strconv.ParseFloat(text, 64)
 		suspect = notFloat != nil && otherType.MatchString(text)
 	}

@@ -36,7 +36,9 @@ func textOf(v any) (string, bool) {
 		return v, true
 	case written:
 		return v.number().String(), true
-	case whole, int, int64, uint64, bool:
+	case whole:
+		return strconv.FormatInt(int64(v), 10), true
+	case int, int64, uint64, bool:
 		return fmt.Sprint(v), true
 	}
 	return "", false
