@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/internal/startlimit"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/trigger"
@@ -100,9 +99,6 @@ func (ld *loader) runOwed(ctx context.Context) error {
 	}
 	if r.Err != nil {
 		ld.failure, ld.output = r.Err.Error(), r.Output
-		if advice := startlimit.Advice(ld.o.Trial, r.Output); advice != "" {
-			ld.failure += " (" + advice + ")"
-		}
 		return ld.j.Tried(journal.Ran{Trigger: owedName, Seq: ld.j.Summary().Seq, Failed: owedFails(ld.failure)})
 	}
 	return ld.pay(journal.Record{})

@@ -70,7 +70,7 @@ func (r *Runner) Try(ctx context.Context, c Command, run func(context.Context, C
 	t.timeouts = &r.trialTimeouts
 	t.run = func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
 		c.Timeout = limit
-		return run(ctx, c, stdin, env)
+		return c.runPastStartLimit(ctx, func(c Command) Result { return run(ctx, c, stdin, env) })
 	}
 	t.add(time.Now(), 0, changes)
 	defer r.join(nil, t)()

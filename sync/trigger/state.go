@@ -65,7 +65,7 @@ func (r *Runner) newState(s Spec) *state {
 	run := func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
 		c := s.command()
 		c.Timeout = limit
-		return c.Run(ctx, stdin, env...)
+		return c.runPastStartLimit(ctx, func(c Command) Result { return c.Run(ctx, stdin, env...) })
 	}
 	return &state{
 		mirror: r.mirror, spec: s, run: run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},

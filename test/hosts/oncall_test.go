@@ -18,7 +18,7 @@ func TestOnCall(t *testing.T) {
       prefix: /config/nginx
       dir: /etc/nginx
       check: nginx -t
-      on_change: systemctl reset-failed nginx; systemctl reload-or-restart nginx
+      on_change: systemctl reload-or-restart nginx
       probe: curl -fsS http://localhost:81/
       waves: [1, all]
       hold: 2s

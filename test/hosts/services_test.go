@@ -26,7 +26,7 @@ syncagent services apply - --wait all <<'END'
       prefix: /config/nginx
       dir: /etc/nginx
       check: nginx -t
-      on_change: systemctl reset-failed nginx; systemctl reload-or-restart nginx
+      on_change: systemctl reload-or-restart nginx
       rollback: true
   templates:
     - {name: sites, source: /templates/sites, from_store: true, destination: /etc/nginx/conf.d/sites.conf, on_change: systemctl reload-or-restart nginx}

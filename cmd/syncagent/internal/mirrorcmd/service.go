@@ -17,7 +17,6 @@ import (
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/shell"
-	"syncagent/internal/startlimit"
 )
 
 // startService has systemd run a command from now on, whose flags are known to be valid.
@@ -41,7 +40,6 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if env.GivenGlobal("timeout") {
 		env.Warn("--timeout has no effect on the service: --command-timeout limits its commands")
 	}
-	warnOfStartLimit(env, cmd)
 	text, err := serviceText(&s, cmd)
 	if err != nil {
 		return err
@@ -151,14 +149,4 @@ func flagValue(cmd *cobra.Command, name string) string {
 		return f.Value.String()
 	}
 	return ""
-}
-
-// warnOfStartLimit says so if the restart after a rollback may be one too many for systemd.
-func warnOfStartLimit(env *cli.Env, cmd *cobra.Command) {
-	restarted := startlimit.Exposed(flagValue(cmd, "on-change"))
-	rollsBack := flagValue(cmd, "rollback") == "true" || cmd.Flags().Changed("probe")
-	if restarted != "" && rollsBack {
-		env.Warn("after several changes, systemd's start limit may refuse to restart %s for a rollback", restarted)
-		env.Hint("begin --on-change with: systemctl reset-failed %s;", restarted)
-	}
 }
