@@ -41,10 +41,6 @@ syncagent put /config/app/app.ini one`)
 	readMirrorDrift(r)
 	r.read("docs/mirror-services.md",
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
-		example{
-			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
-			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
-		},
 		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]"},
 	)
 

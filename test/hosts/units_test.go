@@ -2,7 +2,7 @@ package hosts
 
 import "testing"
 
-// TestUnits tries what the confinement of the units must leave to checks and commands. See also the flag -older-systemd.
+// TestUnits tries what the units must allow checks and commands to do. See also the flag -older-systemd.
 func TestUnits(t *testing.T) {
 	h := network(t, 1, 1).host("web1")
 	h.must(`for p in own service; do syncagent put /$p/needed 1; syncagent put /$p/other 1; done
@@ -23,7 +23,32 @@ syncagent mirror /service /srv/service --service app --check 'judge /srv/service
 		h.must("! syncagent rm " + prefix + "/needed" + wait)
 		h.must("judge " + dir)
 	}
+	actsAsRoot(h)
+	passesTheStartLimit(h)
 	retriesTheAgent(h)
+}
+
+// actsAsRoot gives a service commands that a sandbox would refuse, or keep from the host.
+func actsAsRoot(h *host) {
+	h.t.Helper()
+	h.must(`mkdir /srv/cache; useradd -m ann; syncagent put /mounts/fstab 'none /srv/cache tmpfs size=1m 0 0'
+syncagent mirror /mounts /home/ann/conf --service mounts --on-change 'mount -a --fstab $DIR/fstab && touch /root/ran /tmp/ran'
+mountpoint /srv/cache; rm /root/ran /tmp/ran
+code=0; syncagent mirror /mounts /srv/failing --service failing --on-change false || code=$?; [ $code = 8 ]
+systemctl is-active syncagent-mirror@failing; syncagent services remove failing`)
+}
+
+// passesTheStartLimit restarts a unit more often than systemd allows, for good changes and for a rollback.
+func passesTheStartLimit(h *host) {
+	h.t.Helper()
+	h.must(`printf '%s\n' '[Unit]' StartLimitIntervalSec=1h StartLimitBurst=1 '[Service]' 'ExecStartPre=grep -q good /srv/limited/conf' \
+	'ExecStart=sleep 1d' >/etc/systemd/system/limited.service
+syncagent put /limited/conf good
+syncagent mirror /limited /srv/limited --service limited --on-change 'systemctl restart limited' --rollback
+syncagent put /limited/conf 'good too' --wait all --for triggered`)
+	h.must("! syncagent put /limited/conf bad --wait all --for triggered")
+	h.soon("systemctl is-active limited")
+	h.must("syncagent put /limited/conf good --wait all --for triggered")
 }
 
 // retriesTheAgent takes away what systemd needs to start the agent. The unit must fail and come back, while that of a host without a

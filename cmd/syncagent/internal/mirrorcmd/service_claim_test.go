@@ -53,12 +53,12 @@ func TestServiceThatWouldHaltAnotherIsNotInstalled(t *testing.T) {
 	}
 }
 
-func TestDropInLetsAServiceSeeAHome(t *testing.T) {
+func TestOnlyASandboxKeepsAServiceFromAHome(t *testing.T) {
 	for shown, allowed := range map[string]bool{
-		"LoadState=loaded ProtectHome=no":        true,
-		"LoadState=loaded ProtectHome=yes":       false,
-		"LoadState=loaded ProtectHome=read-only": false,
-		"LoadState=not-found ProtectHome=no":     false,
+		"ProtectHome=no":        true,
+		"ProtectHome=yes":       false,
+		"ProtectHome=read-only": false,
+		"":                      true,
 	} {
 		fakeSystemd(t)
 		unit.Hidden = lazyregexp.New("^/home/")
@@ -89,9 +89,19 @@ func TestServicePrintsTheFailureOfItsFirstCommand(t *testing.T) {
 	} {
 		var stderr strings.Builder
 		m := &apiv1.Mirror{State: "ok", Files: 1, Verdict: &apiv1.Verdict{Result: tc.result}}
-		ended := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, &stderr), &unit.Service{}, m, []*apiv1.Trigger{tc.trigger}, true)
-		if ended != (tc.says != "") || !strings.Contains(stderr.String(), tc.says) {
-			t.Errorf("%s: %t, %s", name, ended, &stderr)
+		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, &stderr), &unit.Service{}, m, []*apiv1.Trigger{tc.trigger}, true)
+		if ended != (tc.says != "") || !strings.Contains(stderr.String(), tc.says) || (err != nil) != (name == "failed") {
+			t.Errorf("%s: %t, %v, %s", name, ended, err, &stderr)
+		}
+	}
+}
+
+func TestServiceFailsIfItsFirstFilesAreRefused(t *testing.T) {
+	for result, fails := range map[apiv1.Verdict_Result]bool{apiv1.Verdict_RESULT_REFUSED: true, apiv1.Verdict_RESULT_PASSED: false} {
+		m := &apiv1.Mirror{State: "incomplete", Verdict: &apiv1.Verdict{Result: result}} // without a refusal: a local edit stays
+		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, io.Discard), &unit.Service{}, m, nil, false)
+		if !ended || (err != nil) != fails {
+			t.Errorf("%s: %t, %v", result, ended, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
@@ -18,17 +19,18 @@ import (
 	"syncagent/sync/trigger"
 )
 
-const (
-	reportWait  = 3 * time.Second // a service reports at least every second
-	commandWait = trigger.DefaultTimeout + reportWait
-)
+const reportWait = 3 * time.Second // a service reports at least every second
 
 // noteService says how a service is that cmd has just started, and what has become of its first command. Target is its directory or file.
-// A failure there is a warning: the service is installed, and tries again.
+// If that command fails, so does this one, although the service stays installed and tries again.
 func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target string) error {
 	ctx, start := cmd.Context(), time.Now()
 	given := cmd.Flags().Changed
 	awaitsCommand := (given("on-change") || given("triggers-dir")) && !given("splay")
+	var commandTime time.Duration
+	if awaitsCommand || given("check") {
+		commandTime = trigger.DefaultTimeout
+	}
 	for {
 		r, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 		if err != nil {
@@ -39,12 +41,15 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target strin
 			return nil
 		}
 		m, limit := runningAt(r, target), reportWait
-		if m != nil && noteOutcome(env, s, m, ownTriggers(cmd, r, m), awaitsCommand) {
-			return nil
+		if m != nil {
+			known, err := noteOutcome(env, s, m, ownTriggers(cmd, r, m), awaitsCommand)
+			if known {
+				return err
+			}
 		}
 		waits := m.GetWaits() != "" || m.GetLockWait() != ""
-		if m != nil && awaitsCommand && !waits && !given("probe") { // waves, locks and probes take their time on purpose
-			limit = commandWait
+		if m != nil && !waits && !given("probe") { // waves, locks and probes take their time on purpose
+			limit += commandTime
 		}
 		if time.Since(start) > limit && m.GetLockWait() != "" {
 			env.Note("%s runs, and %s", s.Unit(), m.GetLockWait())
@@ -85,26 +90,30 @@ func ownTriggers(cmd *cobra.Command, status *apiv1.StatusResponse, m *apiv1.Mirr
 	})
 }
 
-// noteOutcome prints the state of a service. It prints nothing and returns false while the service is on its way.
-func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*apiv1.Trigger, awaitsCommand bool) bool {
+// noteOutcome prints the state of a service, and returns the failure of its command. It prints nothing while the service is on its way.
+func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*apiv1.Trigger, awaitsCommand bool) (known bool, failure error) {
 	state, verdict := mirror.State(m.GetState()), m.GetVerdict()
+	refused := verdict.GetResult() == apiv1.Verdict_RESULT_REFUSED
 	unrun := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() && t.GetRuns() == 0 })
 	switch {
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
-		return false
+		return false, nil
+	case state != mirror.StateOK && refused:
+		noteOutput(env, m.GetLastOutput())
+		return true, commandFails("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 	case state != mirror.StateOK:
 		env.Warn("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 		noteOutput(env, m.GetLastOutput())
 	case awaitsCommand && (unrun || verdict.GetResult() == apiv1.Verdict_RESULT_OPEN):
-		return false
-	case verdict.GetResult() == apiv1.Verdict_RESULT_REFUSED && !unrun: // else it is about the earlier command
-		env.Warn("%s runs and has written %s, but its command fails: %s", s.Unit(), s.To, verdict.GetWhy())
+		return false, nil
+	case refused && !unrun: // else it is about the earlier command
 		noteOutput(env, m.GetLastOutput())
 		for _, t := range triggers {
 			if t.GetLastExit() != 0 {
 				noteOutput(env, t.GetLastOutput())
 			}
 		}
+		return true, commandFails("%s runs and has written %s, but its command fails: %s", s.Unit(), s.To, verdict.GetWhy())
 	case m.GetFiles() == 0 && m.GetMode() == string(mirror.ModePull):
 		env.Note("%s runs; nothing that this host may read lies below %s yet", s.Unit(), s.From)
 	default:
@@ -113,7 +122,12 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 	if state == mirror.StateOK && m.GetFiles() == 0 {
 		unit.NoteNoValue(env, s.From, s.To)
 	}
-	return true
+	return true, nil
+}
+
+func commandFails(format string, args ...any) error {
+	return api.Errorf("partly", format, args...).
+		WithHint("the service stays installed; repair the value or the application, or repeat this command with other flags")
 }
 
 func noteOutput(env *cli.Env, output string) {

@@ -3,7 +3,6 @@
 package services
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -28,15 +27,8 @@ type File struct {
 	definitions []Definition // in the order of the file, which is the order in which they start
 }
 
-// Parse reads the text of a file. The error lists all faults with their lines. The drop-ins of this host say what services can see.
-func Parse(ctx context.Context, name string, text []byte) (File, error) {
-	return parse(name, text, func(d *Definition) error {
-		if err := d.check(); err != nil {
-			return err
-		}
-		return d.checkVisible(ctx)
-	})
-}
+// Parse reads the text of a file. The error lists all faults with their lines.
+func Parse(name string, text []byte) (File, error) { return parse(name, text, (*Definition).check) }
 
 func parse(name string, text []byte, check func(*Definition) error) (f File, err error) {
 	groups, faults := config.ParseServices(text)

@@ -214,7 +214,7 @@ func TestServiceOfAnEarlierReleaseKeepsItsJournal(t *testing.T) {
 }
 
 func TestSelfIsTheNameInThePolicy(t *testing.T) {
-	f, err := Parse(t.Context(), "file", []byte(`"@web":
+	f, err := Parse("file", []byte(`"@web":
   mirrors: [{prefix: "/hosts/{self}", dir: "/srv/{self}"}]
   templates: [{name: t, source: "/t/{self}", from_store: true, prefix: "/v/{self}", destination: "/etc/{self}.conf"}]`))
 	must(t, err)

@@ -40,7 +40,7 @@ var (
 	Files       = "/etc/syncagent"            // has the settings
 	State       = "/var/lib/syncagent-mirror" // has the state of each mirror
 	RenderState = "/var/lib/syncagent-render" // and of each template
-	// Hidden matches the directories that the units hide from their commands, or have of their own.
+	// Hidden matches the directories that a unit with a sandbox may hide, or have of its own.
 	Hidden = lazyregexp.New(`^/(home|root|run/user|tmp|var/tmp)(/|$)`)
 )
 
@@ -94,7 +94,8 @@ func CheckName(what, name string) error {
 	return nil
 }
 
-// CheckVisible refuses a file that the service cannot see, or cannot write although it has to. A drop-in on this host may allow it.
+// CheckVisible refuses a file that the service cannot see, or cannot write although it has to. The packaged units hide
+// nothing, but this host may have a drop-in, or its own copy of a unit.
 func (s *Service) CheckVisible(ctx context.Context, file string, writes bool) error {
 	if !Hidden.MatchString(file) {
 		return nil
@@ -103,12 +104,12 @@ func (s *Service) CheckVisible(ctx context.Context, file string, writes bool) er
 	if strings.HasPrefix(file, "/tmp") || strings.HasPrefix(file, "/var/tmp") {
 		setting = "PrivateTmp"
 	}
-	shown, _ := systemd.Ctl(ctx, "show", "--property=LoadState,"+setting, s.Unit()) // without an answer, the packaged unit counts
-	has := func(line string) bool { return slices.Contains(strings.Fields(shown), line) }
-	if has("LoadState=loaded") && (has(setting+"=no") || has(setting+"=read-only") && !writes) {
+	shown, _ := systemd.Ctl(ctx, "show", "--property="+setting, s.Unit()) // without an answer, the packaged unit counts
+	value, known := strings.CutPrefix(strings.TrimSpace(shown), setting+"=")
+	if !known || value == "no" || (value == "read-only" && !writes) {
 		return nil
 	}
-	return cli.Usagef("%s: a service sees no home directories, and has a /tmp of its own", file).
+	return cli.Usagef("%s: on this host, the unit %s has %s=%s", file, s.Unit(), setting, value).
 		WithHint("choose a place such as /etc or /srv, or add %s=no under [Service] with: systemctl edit %s", setting, shell.Quote(s.Unit()))
 }
 
