@@ -186,9 +186,21 @@ func (n *Snapshot) pastItem(path string, s *view.Slot, value bool) (Item, error)
 	return n.itemOf(path, s, value)
 }
 
-// sameContent reports whether files made of two versions are the same, and stay so: both expire, or neither does. A later expiry is a renewal.
+// sameTTL is how much the TTLs of two versions may differ if one renews the other. Their times may come from different clocks.
+const sameTTL = 5 * time.Minute
+
+// sameExpiry reports whether a version keeps the expiry of an earlier one, or only renews it.
+func sameExpiry(then, now *Item) bool {
+	if then.Expires.IsZero() || now.Expires.IsZero() || then.Expires.Equal(now.Expires) {
+		return then.Expires.Equal(now.Expires)
+	}
+	ttl := func(i *Item) time.Duration { return i.Expires.Sub(i.Version.HLC.Time()) }
+	return (ttl(now) - ttl(then)).Abs() <= sameTTL
+}
+
+// sameContent reports whether files made of two versions are the same, and stay so.
 func sameContent(then, now *Item) bool {
-	if then.Size < 0 || then.Deleted != now.Deleted || then.Expires.IsZero() != now.Expires.IsZero() {
+	if then.Size < 0 || then.Deleted != now.Deleted || !sameExpiry(then, now) {
 		return false
 	}
 	return then.Mode == now.Mode && bytes.Equal(then.Value, now.Value) && slices.Equal(then.Chunks, now.Chunks)
