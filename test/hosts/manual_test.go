@@ -27,7 +27,8 @@ func TestManual(t *testing.T) {
 		},
 		example{begins: "web1$ syncagent import repo/dist", with: exits("--delete", 6)},
 		example{begins: "./generate-values", on: "web1", with: map[string]string{"./generate-values": "syncagent export /data -"}, then: "web2: syncagent get /generated/app.ini"},
-		example{begins: "web1$ chmod 640"},
+		example{begins: "web1$ mkdir -m 700", with: exits("import build /www", 6)},
+		example{begins: "web1$ chmod 640", with: exits("import data /data", 6)},
 		example{begins: "web1$ syncagent import data", then: "web2: syncagent ls -l /data/app.ini | grep 0644"},
 		example{
 			begins: "syncagent import ./site", on: "web1",

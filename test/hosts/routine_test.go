@@ -67,7 +67,7 @@ func TestRoutine(t *testing.T) {
 		example{begins: "syncagent import units", on: "admin", before: "admin: " + hasUnits},
 		r.entry("  mirrors:\n    - name: units"),
 		example{
-			begins: "syncagent mirror /config/nginx copy", on: "admin", adapt: calls((*reader).addEntriesAsLinked),
+			begins: "syncagent export /config/nginx copy", on: "admin", adapt: calls((*reader).addEntriesAsLinked),
 			then: "admin: syncagent import copy /config/nginx --delete 2>&1 | grep '0 written, 3 unchanged, 0 deleted'\n" +
 				onEach(threeHosts, "systemctl is-active report.timer; systemctl show nginx | grep LimitNOFILE=9999"),
 		},

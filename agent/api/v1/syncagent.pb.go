@@ -9518,7 +9518,7 @@ type WaveQuestion struct {
 	// In place of all the above: how does the host use these paths? At most 256.
 	// With prefixes: which of them have the mirrors that answer really run?
 	UsesOf []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
-	// In place of all the above: which modes would puts to these paths keep? At most 256, which the asker may write or read.
+	// In place of all the above: which modes would puts to these paths keep? At most 256.
 	ModesOf       []string `protobuf:"bytes,100,rep,name=modes_of,json=modesOf,proto3" json:"modes_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -31,7 +31,8 @@ type ModeHolder interface {
 	HeldModes(paths []string) ([]crdtstore.PathMode, error)
 }
 
-// AnswerModes answers a WaveQuestion about modes with a HostReport. It returns false for any other question.
+// AnswerModes answers a WaveQuestion about modes with a HostReport. It returns false for any other question. The asker needs no
+// right to the paths, because it may be relaying the write of a client.
 func (o Responder) AnswerModes(asker record.PublicKey, question []byte) (report []byte, ok bool) {
 	q := &apiv1.WaveQuestion{}
 	if proto.Unmarshal(question, q) != nil || len(q.GetModesOf()) == 0 {
@@ -39,7 +40,7 @@ func (o Responder) AnswerModes(asker record.PublicKey, question []byte) (report 
 	}
 	paths, rights := q.GetModesOf(), o.Store.Policy()
 	invalid := func(path string) bool { return record.CheckPath(path) != nil }
-	if rights == nil || len(paths) > maxAskedModes || slices.ContainsFunc(paths, invalid) {
+	if rights == nil || !rights.Member(asker) || len(paths) > maxAskedModes || slices.ContainsFunc(paths, invalid) {
 		return nil, true
 	}
 	held, err := o.Modes.HeldModes(paths)
@@ -47,9 +48,9 @@ func (o Responder) AnswerModes(asker record.PublicKey, question []byte) (report 
 		return nil, true // the store has an alarm, and the asker takes this for no answer
 	}
 	answer := &apiv1.HostReport{}
-	for i, path := range paths {
+	for i := range paths {
 		told := &apiv1.PathMode{State: apiv1.PathMode_STATE_UNKNOWN}
-		if held[i].Final() && (rights.MayWritePath(asker, path) || rights.MayReadPath(asker, path)) {
+		if held[i].Final() {
 			told = api.PathModeOf(held[i].Before)
 			told.Version = held[i].Latest.String()
 		}

@@ -16,7 +16,7 @@ type Change struct {
 	Path        string  `json:"path"`
 	Value       *string `json:"value"`
 	ValueBase64 []byte  `json:"value_base64"`
-	Mode        string  `json:"mode"`
+	Mode        *string `json:"mode"`
 	TTL         *string `json:"ttl"`
 	Expires     *string `json:"expires"`
 	IfVersion   *string `json:"if_version"`

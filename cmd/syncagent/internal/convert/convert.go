@@ -37,9 +37,12 @@ type Value struct {
 	File    fs.FileMode // those of a file, which its umask may have chosen
 	FromGit bool        // File comes from git, which records only whether a file is executable
 	Secret  bool        // only the owner may read it, unless its path has a mode
+	Shelter Shelter
 
-	// Shelter names a private file or directory that has kept other users from the value. That protection is not stored.
-	Shelter string
+	// These are for the values of a file that is converted, such as an env file.
+	Recorded    bool   // the input records the mode of the value, or that it has none, so the mode of the file says nothing
+	FromPrivate uint16 // set: the file is private, and this is the mode for a path that has none
+	Hidden      bool   // the file lies in a private directory, so a diff does not show the value
 }
 
 // format is one that Read knows.
@@ -85,8 +88,9 @@ const shortLine = 512 << 10
 
 // Stream is an input whose format is known.
 type Stream struct {
-	HasEnd bool // the format marks its end, so Read fails if the input is cut off
-	Whole  bool // Read passes no value on until it has checked all of them
+	HasEnd  bool // the format marks its end, so Read fails if the input is cut off
+	Whole   bool // Read passes no value on until it has checked all of them
+	Secrets bool // the format marks values as secrets
 
 	in   *bufio.Reader
 	read func(*bufio.Reader, func(*Value) error) error
@@ -107,7 +111,7 @@ func Open(r io.Reader, name string) (*Stream, error) {
 		if !f.binary {
 			in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
 		}
-		return &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, in: in, read: f.read}, nil
+		return &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, Secrets: f.name == "kubernetes" || f.name == "vault", in: in, read: f.read}, nil
 	}
 	if len(s.text) == 0 && broken != nil && !errors.Is(broken, io.EOF) {
 		return nil, errorf("%v", broken)
@@ -153,7 +157,7 @@ func (s *start) has(keys ...string) bool {
 	return slices.ContainsFunc(keys, func(key string) bool { return s.keys[key] != nil })
 }
 
-// ErrInput is what every error about the content of an input is, by errors.Is. FILE, PREFIX and PATH in its hint stand for what the user
+// ErrInput is what every error about the content of an input is, by errors.Is. FILE, PREFIX, PATH and FORMAT in its hint stand for what the user
 // named.
 var ErrInput error = &api.Error{Code: codeInput}
 

@@ -16,17 +16,16 @@ import (
 // Dir is an open directory whose files are values.
 type Dir struct {
 	tree
-	name   string
 	within *filter.Filter
 }
 
 // OpenDir opens a directory. With follow, its symbolic links are followed, wherever they lead.
 func OpenDir(name string, follow bool) (Dir, error) {
 	if follow {
-		return Dir{followed(name), name, &filter.Filter{}}, nil
+		return Dir{followed(name), &filter.Filter{}}, nil
 	}
 	root, err := os.OpenRoot(name)
-	return Dir{root, name, &filter.Filter{}}, err
+	return Dir{root, &filter.Filter{}}, err
 }
 
 // Within returns the part of the directory that a filter selects. The rest is not opened.
@@ -56,8 +55,17 @@ func (d Dir) ReadLargeFirst(size int64, fn func(*Value) error) error {
 	return d.readSome(func(name string) bool { return !large[name] }, fn)
 }
 
+// ReadPrivate is Read for the files that other users cannot read or cannot reach.
+func (d Dir) ReadPrivate(fn func(*Value) error) error {
+	shelter := d.shelters()
+	return d.readSome(func(name string) bool {
+		info, err := d.Lstat(name) // Read reports an error
+		return err == nil && (info.Mode()&0o004 == 0 || shelter(name).Private())
+	}, fn)
+}
+
 func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error {
-	var dir, shelter string // of the last file
+	shelter := d.shelters()
 	return d.walk(func(name string, err error) error {
 		if !takes(name) {
 			return nil
@@ -65,27 +73,34 @@ func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error
 		if err != nil {
 			return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 		}
-		if path.Dir(name) != dir {
-			dir = path.Dir(name)
-			shelter = d.Shelter(name)
-		}
 		return d.File(name, func(v *Value) error {
-			v.Shelter = shelter
+			v.Shelter = shelter(name)
 			return fn(v)
 		})
 	})
 }
 
-// Shelter returns the Value.Shelter of a file.
-func (d Dir) Shelter(name string) string {
-	dir := shelterOf(name, func(dir string) bool {
-		info, err := d.Lstat(dir)
-		return err == nil && IsPrivate(info.Mode())
-	})
-	if dir == "" {
-		return ""
+// shelters returns Shelter for the files of a walk, where those of one directory come together.
+func (d Dir) shelters() func(name string) Shelter {
+	var dir string
+	var last Shelter
+	return func(name string) Shelter {
+		if path.Dir(name) != dir {
+			dir, last = path.Dir(name), d.Shelter(name)
+		}
+		return last
 	}
-	return filepath.Join(d.name, dir)
+}
+
+// Shelter returns the Value.Shelter of a file. A directory that has vanished counts as private.
+func (d Dir) Shelter(name string) Shelter {
+	return shelterOf(name, func(dir string) fs.FileMode {
+		info, err := d.Lstat(dir)
+		if err != nil {
+			return 0
+		}
+		return info.Mode()
+	})
 }
 
 // Names is Read without opening any file, so the values have neither content nor permission bits.
@@ -108,7 +123,7 @@ func (d Dir) File(name string, fn func(*Value) error) error {
 		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 	}
 	defer f.Close() //nolint:errcheck // read only
-	v := &Value{Name: name, File: info.Mode(), Content: f}
+	v := &Value{Name: name, File: FileMode(info.Mode()), Content: f}
 	v.setExpiry(recordedExpiry(f))
 	return fn(v)
 }

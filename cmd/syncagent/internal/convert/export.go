@@ -17,6 +17,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
 )
 
 // Writer writes values in a format that Read reads. Names have no slash before them.
@@ -25,7 +26,8 @@ type Writer interface {
 	Close() error // not of what is below
 }
 
-// modeOf returns the mode of a file for a value.
+// modeOf returns the mode of a file for a value, where nothing else protects the file. A value without a mode may be a secret that
+// relies on the file_mode of its mirrors.
 func modeOf(e *apiv1.Entry) fs.FileMode {
 	if e.Mode == nil {
 		return 0o600
@@ -42,14 +44,40 @@ func writtenAt(e *apiv1.Entry) time.Time {
 	return hlc.Time().Truncate(time.Second)
 }
 
-type dirWriter struct{ root *os.Root }
+type dirWriter struct {
+	root     *os.Root
+	enclosed bool   // root is private, so the files can have the modes that a mirror gives them
+	last     string // the directory of the last file
+}
 
-// ToDir writes files. No name can lead out of root.
-func ToDir(root *os.Root) Writer { return dirWriter{root} }
+// ToDir writes files into an empty directory, which it makes private. No name can lead out of root. If root belongs to somebody else,
+// or is for everybody as /tmp is, it keeps its mode, and the files of values without a mode are private instead.
+func ToDir(root *os.Root) Writer {
+	info, err := root.Stat(".")
+	enclosed := err == nil && info.Mode()&0o002 == 0 && root.Chmod(".", exportMode|info.Mode()&fs.ModeSetgid) == nil
+	return &dirWriter{root: root, enclosed: enclosed}
+}
 
-func (d dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
-	if err := d.root.MkdirAll(path.Dir(name), 0o755); err != nil {
+// makeDir makes a directory and its parents. A strict umask must not close them, or an import would take their files for private.
+func (d *dirWriter) makeDir(name string) error {
+	if name == d.last {
+		return nil
+	}
+	d.last = name
+	err := d.root.MkdirAll(name, 0o755)
+	for ; err == nil && d.enclosed && name != "."; name = path.Dir(name) {
+		err = d.root.Chmod(name, 0o755)
+	}
+	return err
+}
+
+func (d *dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
+	if err := d.makeDir(path.Dir(name)); err != nil {
 		return err
+	}
+	mode := modeOf(e)
+	if e.Mode == nil && d.enclosed {
+		mode = filemode.Default
 	}
 	f, err := d.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -60,12 +88,12 @@ func (d dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	}
 	_, err = io.Copy(f, value)
 	if err == nil {
-		err = f.Chmod(modeOf(e))
+		err = f.Chmod(mode)
 	}
 	return errors.Join(err, f.Close())
 }
 
-func (dirWriter) Close() error { return nil }
+func (*dirWriter) Close() error { return nil }
 
 type tarWriter struct {
 	tar *tar.Writer

@@ -156,7 +156,7 @@ func (p *pairs) object(o *kubeObject, below string) error {
 	case o.Kind == "ConfigMap":
 		encoded, plain = o.BinaryData, o.Data
 	case encrypted(o.Kind):
-		return errorf("it is encrypted by SOPS").WithHint("%s", decryptSOPS)
+		return errorf("it is encrypted by SOPS").WithHint("%s", sopsFor("kubernetes"))
 	default:
 		return errorf("a %s of Kubernetes has no values; a Secret or a ConfigMap has", o.Kind).
 			WithHint("take the other objects out of the file, or import the output of: kubectl get secret,configmap -o json")

@@ -125,8 +125,12 @@ func (o *object) pass(fn func(*Value) error) error {
 	} else if len(o.large) > 0 {
 		v.Content = io.MultiReader(append(o.large, v.Content)...)
 	}
-	if c.Mode != "" {
-		mode, err := api.ParseMode(c.Mode)
+	v.Recorded = c.Mode != nil
+	if v.Recorded && *c.Mode != "" {
+		mode, err := api.ParseMode(*c.Mode)
+		if err == nil && mode == 0 {
+			err = errors.New("want permission bits from 0001 to 0777")
+		}
 		if err != nil {
 			return errorf("mode: %v", err)
 		}

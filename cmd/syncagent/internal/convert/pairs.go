@@ -95,7 +95,7 @@ func encrypted(value string) bool {
 
 func decrypt(value string) string {
 	if strings.HasPrefix(value, ansibleVault) {
-		return "decrypt it first: ansible-vault decrypt, or write the value by itself with `syncagent put PATH -`"
+		return "decrypt it first: ansible-vault decrypt, or write the value by itself with `syncagent put PATH - --mode 0600`"
 	}
 	return decryptSOPS
 }

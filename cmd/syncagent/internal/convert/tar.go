@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -67,7 +68,7 @@ func skipPadding(in *bufio.Reader) error {
 func readArchive(in io.Reader, fn func(*Value) error) error {
 	read := &position{in: in}
 	t := tar.NewReader(read)
-	private := map[string]bool{} // directories, which come before their files
+	dirs := map[string]fs.FileMode{} // those that shut somebody out; they come before their files
 	for {
 		next := (read.offset + tarBlock - 1) / tarBlock * tarBlock // where the next header begins
 		h, err := t.Next()
@@ -81,11 +82,11 @@ func readArchive(in io.Reader, fn func(*Value) error) error {
 		if err != nil {
 			return at("tar", err)
 		}
-		if h.Typeflag == tar.TypeDir && IsPrivate(h.FileInfo().Mode()) {
-			private[path.Join(".", path.Clean("/"+h.Name))] = true
+		if (h.Typeflag == tar.TypeDir || h.Typeflag == 'D') && h.Mode&0o011 != 0o011 {
+			dirs[path.Join(".", path.Clean("/"+h.Name))] = h.FileInfo().Mode() | fs.ModeDir
 		}
 		if v := member(t, h); v != nil {
-			v.Shelter = shelterOf(v.Name, func(dir string) bool { return private[dir] })
+			v.Shelter = shelterOf(v.Name, func(dir string) fs.FileMode { return cmp.Or(dirs[dir], 0o755) })
 			if err := fn(v); err != nil {
 				return err
 			}
@@ -114,7 +115,7 @@ func (p *position) Read(b []byte) (int, error) {
 
 // member returns a file of an archive, or nil for a record that is none.
 func member(t *tar.Reader, h *tar.Header) *Value {
-	v := &Value{Name: path.Clean("/" + h.Name)[1:], File: h.FileInfo().Mode()}
+	v := &Value{Name: path.Clean("/" + h.Name)[1:], File: FileMode(h.FileInfo().Mode()), Recorded: true}
 	v.setExpiry(h.PAXRecords[expiryRecord])
 	switch h.PAXRecords["comment"] {
 	case NoMode:

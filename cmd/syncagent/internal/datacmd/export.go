@@ -204,7 +204,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		bar = env.NewProgress("exporting", "paths")
 		bar.Set(0, total)
 	}
-	written, left, modeless := 0, 0, 0
+	written, left := 0, 0
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		if err := ctx.Err(); err != nil {
@@ -231,9 +231,6 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			return nil
 		}
 		written++
-		if e.Mode == nil {
-			modeless++
-		}
 		if in.Failed == nil {
 			faulty = err
 		}
@@ -265,10 +262,6 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	incomplete := rest.report()
 	if dest != "-" {
 		env.Note("%d exported", written)
-	}
-	if as == formatDir && modeless > 0 {
-		env.Note("%s without a mode got 0600, so importing this directory back makes public values private; an export to a tar file does not",
-			api.Counted(modeless, "value"))
 	}
 	if left > 0 {
 		return api.Errorf("partly", "left out %s", api.Counted(left, "path")).WithHint("the reasons are listed above")

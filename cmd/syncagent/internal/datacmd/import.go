@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -72,6 +73,7 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
 	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; default removes the stored mode")
+	o.AddMakePrivateFlag(cmd)
 	env.CompleteFlag(cmd, "format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
@@ -119,7 +121,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	defer i.Close()
 	copied := i.Copy(ctx, in)
 	if errors.Is(copied, convert.ErrInput) {
-		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix))) // an input that was interrupted is not invalid
+		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix, o.format))) // an input that was interrupted is not invalid
 	}
 	err = i.Finish(copied)
 	if copied != nil {
@@ -165,7 +167,7 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 
 // directory returns the input that has the files of a directory.
 func (o *importOptions) directory(files convert.Dir) writer.Input {
-	in := writer.Input{Read: files.Read, Names: files.Names, Count: files.Count, Close: files.Close}
+	in := writer.Input{Read: files.Read, Names: files.Names, Private: files.ReadPrivate, Count: files.Count, Close: files.Close}
 	in.Within = func(f *filter.Filter) writer.Input { return o.directory(files.Within(f)) }
 	if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
 		in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
@@ -193,26 +195,29 @@ func (o *importOptions) parseMode() error {
 	return nil
 }
 
-// shelter returns the convert.Value.Shelter of an env or YAML file. The mode of an archive or export says nothing about its values.
-func (o *importOptions) shelter(name string) string {
+// privateMode returns the convert.Value.FromPrivate for the values of an input that is no directory.
+func privateMode(name string) uint16 {
+	stat := os.Stdin.Stat
+	if name != "-" {
+		stat = func() (os.FileInfo, error) { return os.Stat(name) }
+	}
+	info, err := stat()
+	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o004 != 0 {
+		return 0
+	}
+	if file, ok := info.Sys().(*syscall.Stat_t); ok && file.Nlink == 0 { // the temporary file of a shell's here-document
+		return 0
+	}
+	return 0o600 | uint16(info.Mode()&0o040)
+}
+
+// inPrivateDir reports whether the input is an env or YAML file in a directory that other users cannot enter.
+func (o *importOptions) inPrivateDir(name string) bool {
 	if o.format != "env" && o.format != "yaml" {
-		return ""
+		return false
 	}
-	if name == "-" {
-		if info, err := os.Stdin.Stat(); err == nil && convert.IsPrivate(info.Mode()) {
-			return "standard input"
-		}
-		return ""
-	}
-	if !userfile.IsRegular(name) { // a pipe in /dev/fd
-		return ""
-	}
-	for _, at := range []string{name, filepath.Dir(name)} {
-		if info, err := os.Stat(at); err == nil && convert.IsPrivate(info.Mode()) {
-			return at
-		}
-	}
-	return ""
+	info, err := os.Stat(filepath.Dir(name))
+	return name != "-" && userfile.IsRegular(name) && err == nil && info.Mode()&0o001 == 0
 }
 
 // checkInput returns an error if the flags do not suit the input.
@@ -242,8 +247,8 @@ func noInput(name string, err error) error {
 }
 
 // badImport returns the failure for an invalid input. It replaces the placeholders in the hint.
-func badImport(bad *api.Error, file, prefix string) *api.Error {
-	f := api.Errorf(bad.Code, "cannot read the input: %s", bad.Message).WithHint("%s", bad.Hint)
+func badImport(bad *api.Error, file, prefix, format string) *api.Error {
+	f := api.Errorf(bad.Code, "cannot read the input: %s", bad.Message).WithHint("%s", strings.ReplaceAll(bad.Hint, "FORMAT", cmp.Or(format, "yaml")))
 	if file == "-" {
 		return f
 	}

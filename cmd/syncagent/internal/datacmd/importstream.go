@@ -1,7 +1,6 @@
 package datacmd
 
 import (
-	"cmp"
 	"io"
 
 	"syncagent/agent/api"
@@ -14,7 +13,8 @@ import (
 type stream struct {
 	env     *cli.Env
 	format  string // empty: it is detected
-	shelter string
+	private uint16 // the convert.Value.FromPrivate of its values
+	hidden  bool   // their Hidden
 
 	file  io.ReadSeeker // nil: the input is a pipe
 	start int64         // of the input in file
@@ -30,7 +30,7 @@ func openStream(env *cli.Env, name string, o *importOptions) (writer.Input, erro
 	if err != nil {
 		return writer.Input{}, err
 	}
-	s := &stream{env: env, format: o.format, shelter: o.shelter(name), preview: o.DryRun || o.Diff}
+	s := &stream{env: env, format: o.format, private: privateMode(name), hidden: o.inPrivateDir(name), preview: o.DryRun || o.Diff}
 	in := writer.Input{Read: s.read, Names: s.readAhead, Check: s.check, Close: from.Close}
 	file, seeks := from.(io.ReadSeeker)
 	if seeks {
@@ -76,17 +76,24 @@ func (s *stream) read(fn func(*convert.Value) error) error {
 	if err != nil {
 		return err
 	}
-	return values.Read(func(v *convert.Value) error {
-		v.Shelter = cmp.Or(v.Shelter, s.shelter)
+	return values.Read(s.marking(fn))
+}
+
+// marking adds to each value how its file is protected.
+func (s *stream) marking(fn func(*convert.Value) error) func(*convert.Value) error {
+	return func(v *convert.Value) error {
+		if !v.Recorded {
+			v.FromPrivate, v.Hidden = s.private, s.hidden
+		}
 		return fn(v)
-	})
+	}
 }
 
 // readAhead implements writer.Input.Names.
 func (s *stream) readAhead(fn func(*convert.Value) error) error {
 	values, err := s.open(true)
 	if err == nil {
-		err = values.Read(fn)
+		err = values.Read(s.marking(fn))
 	}
 	return s.unlessFull(err)
 }
@@ -94,8 +101,8 @@ func (s *stream) readAhead(fn func(*convert.Value) error) error {
 // check implements writer.Input.Check.
 func (s *stream) check(fn func(*convert.Value) error) error {
 	values, err := s.open(true)
-	if err == nil && !values.Whole {
-		err = values.Read(fn)
+	if err == nil && (!values.Whole || values.Secrets || s.private != 0) { // private values may be refused
+		err = values.Read(s.marking(fn))
 	}
 	return s.unlessFull(err)
 }

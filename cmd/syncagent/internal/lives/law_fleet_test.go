@@ -217,6 +217,13 @@ func (f *fleet) newFile(name, content string) string {
 	return file
 }
 
+// publicFile is newFile for a file that replaces a public value.
+func (f *fleet) publicFile(name, content string) string {
+	file := f.newFile(name, content)
+	must(f.t, os.Chmod(file, 0o644))
+	return file
+}
+
 // write writes the paths of a round that begin with some text, for all trials.
 func (f *fleet) write(round values, begins string) {
 	var lines []string

@@ -176,7 +176,7 @@ func (c *cluster) tree(text string) string {
 	top := filepath.Join(c.dir, "tree")
 	for _, name := range []string{"a", "b", "c"} {
 		dir := filepath.Join(top, filepath.Base(c.prefix(name)))
-		must(c.t, os.MkdirAll(dir, 0o700))
+		must(c.t, os.MkdirAll(dir, 0o755))
 		must(c.t, os.WriteFile(filepath.Join(dir, "conf"), []byte(text), 0o644))
 	}
 	return top

@@ -62,7 +62,7 @@ func TestInterruptionSaysWhatGoesOn(t *testing.T) {
 			defer time.AfterFunc(3*time.Second, interrupt).Stop()
 			return s.hub.tryUntil(ctx, args...)
 		}
-		interrupted("rollout", "start", "/app/file", "--from", s.newFile("file", "second"), "--hold", "1m").
+		interrupted("rollout", "start", "/app/file", "--from", s.publicFile("file", "second"), "--hold", "1m").
 			expect(t, cli.ExitInterrupted, "`syncagent rollout continue /app` .*`syncagent rollout stop /app`")
 
 		const goesOn = "interrupted: the change is stored, and goes on .*\nhint: `syncagent hosts "

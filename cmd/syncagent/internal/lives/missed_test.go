@@ -80,7 +80,7 @@ func (s *sites) wantWords(want string, hosts ...*host) {
 func (s *sites) rollOutOnTheFirstShop(files map[string]string) {
 	s.t.Helper()
 	from := filepath.Join(s.dir, "release")
-	must(s.t, os.Mkdir(from, 0o700))
+	must(s.t, os.Mkdir(from, 0o755))
 	files["file"] = s.hub.run("get", "/app/file").stdout
 	for name, text := range files {
 		must(s.t, os.WriteFile(filepath.Join(from, name), []byte(text), 0o644))

@@ -33,7 +33,7 @@ func withService(t *testing.T, test func(s *sites, rollOut []string, stopService
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		from := filepath.Join(s.dir, "release")
-		must(t, os.Mkdir(from, 0o700))
+		must(t, os.Mkdir(from, 0o755))
 		must(t, os.WriteFile(filepath.Join(from, "file"), []byte("second"), 0o644))
 		test(s, []string{"rollout", "start", "/app", "--from", from, "--steps", "all", "--hold", "1m"}, s.shops[0].startService())
 	})

@@ -199,8 +199,8 @@ func TestG14_ShopsThatAreOffDelayNobody(t *testing.T) {
 
 func TestG13_RolloutStopsAtTheFirstShop(t *testing.T) {
 	onEachShape(t, "", func(s *sites) {
-		must(s.t, os.Mkdir(filepath.Join(s.dir, "in"), 0o700))
-		from := filepath.Dir(s.newFile("in/file", "shop0 and shop1 refuse this"))
+		must(s.t, os.Mkdir(filepath.Join(s.dir, "in"), 0o755))
+		from := filepath.Dir(s.publicFile("in/file", "shop0 and shop1 refuse this"))
 		r := s.shops[2].try("rollout", "start", "/app", "--from", from, "--steps", "1,all", "--hold", "2s")
 		if !strings.Contains(r.stderr, "taken back") {
 			s.t.Error(r)
@@ -214,8 +214,8 @@ func TestG13_RolloutStopsAtTheFirstShop(t *testing.T) {
 func TestWaitConnectedCoversEveryShopThatAnswers(t *testing.T) {
 	onEachShape(t, "", func(s *sites) {
 		wait := []string{"--wait", "connected", "--for", "triggered", "--timeout", "1m"}
-		must(s.t, os.Mkdir(filepath.Join(s.dir, "in"), 0o700))
-		from := filepath.Dir(s.newFile("in/file", "shop1 refuses this"))
+		must(s.t, os.Mkdir(filepath.Join(s.dir, "in"), 0o755))
+		from := filepath.Dir(s.publicFile("in/file", "shop1 refuses this"))
 		for range 2 { // the second import writes nothing
 			if r := s.shops[0].try(append([]string{"import", from, "/app"}, wait...)...); r.code != cli.ExitReplicas {
 				s.t.Error(r)

@@ -23,9 +23,10 @@ import (
 type startOptions struct {
 	rollout.Plan
 	stepOptions
-	from           string
-	remove, dryRun bool
-	preview        valuediff.Options
+	from    string
+	dryRun  bool
+	input   writer.ImportOptions
+	preview valuediff.Options
 }
 
 // Start returns the command `syncagent rollout start`.
@@ -48,10 +49,12 @@ all hosts get their old files again, and the exit code is 6.`,
 	f.StringSliceVar(&o.Steps, "steps", rollout.DefaultSteps, "`STEPS` by which hosts get the change")
 	cli.DurationVar(f, &o.Hold, "hold", "wait for `D` after each step; the hosts must stay free of errors")
 	cli.DurationVar(f, &o.Timeout, "step-timeout", "time limit `D` for each step")
-	f.BoolVar(&o.remove, "delete", false, "also delete the paths below PREFIX that are not in DIR")
+	f.BoolVar(&o.input.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
+	o.input.AddMakePrivateFlag(cmd)
 	o.preview.AddFlags(cmd)
 	o.addFlags(cmd)
+	cli.GroupFlags(cmd, "a preview", "dry-run", "diff", "reveal")
 	return cmd
 }
 
@@ -85,7 +88,8 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	if err != nil {
 		return err
 	}
-	found, err := writer.ChangesFrom(ctx, env, prefix, o.from, o.remove)
+	o.input.DryRun = o.dryRun || o.preview.Diff
+	found, err := writer.ChangesFrom(ctx, env, agent, prefix, o.from, o.input)
 	if err != nil {
 		return err
 	}

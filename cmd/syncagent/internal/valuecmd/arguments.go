@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
@@ -71,7 +72,7 @@ func valueOf(env *cli.Env, arg string) (small []byte, large io.Reader, mode fs.F
 			return nil, nil, 0, err
 		}
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			mode = info.Mode().Perm()
+			mode = convert.FileMode(info.Mode()).Perm()
 		}
 		from, what = f, "the file"
 	} else if arg != "-" {

@@ -145,7 +145,7 @@ func parseBatchLine(line []byte) (op *apiv1.Op, path string, size int, err error
 		r, err := putOf(&l)
 		return &apiv1.Op{Op: &apiv1.Op_Put{Put: r}}, l.Path, len(l.Path) + len(r.GetValue()), err
 	case "delete":
-		if l.Value != nil || l.ValueBase64 != nil || l.Mode != "" || l.TTL != nil || l.Expires != nil || l.IfAbsent {
+		if l.Value != nil || l.ValueBase64 != nil || (l.Mode != nil && *l.Mode != "") || l.TTL != nil || l.Expires != nil || l.IfAbsent {
 			return nil, "", 0, cli.Usagef("a delete has no value, mode, ttl, expires or if_absent")
 		}
 		op := writer.DeleteOp(l.Path)
@@ -182,7 +182,7 @@ func putOf(l *convert.Change) (*apiv1.PutRequest, error) {
 	if len(r.Value) > record.MaxInlineValue {
 		return nil, cli.TooLarge("value", record.MaxInlineValue).WithHint("use `syncagent put` for larger values")
 	}
-	if err := setMode(r, l.Mode); err != nil {
+	if err := setMode(r, *cmp.Or(l.Mode, new(""))); err != nil {
 		return nil, err
 	}
 	if l.Expires == nil {

@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/filemode"
 )
 
 // Options are the flags of commands that can show their changes instead of making them.
@@ -91,7 +92,7 @@ func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	after.Secret = put.Secret
+	after.Secret = put.Secret || (put.Mode == nil && !before.exists && filemode.HasKey(after.text)) // a new key becomes private
 	switch {
 	case put.Mode != nil:
 		after.Mode = *put.Mode

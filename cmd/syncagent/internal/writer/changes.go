@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
@@ -32,8 +33,9 @@ func (c Changes) Secret(change rollout.Change) bool {
 
 // ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
 // does. If from is a file, prefix is its path, and the prefix above it is returned. A file that an import would leave out is an error,
-// because a partial change could do harm.
-func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove bool) (Changes, error) {
+// because a partial change could do harm. Agent is the client that will write. Of the options, Delete, MakePrivate and DryRun count.
+func ChangesFrom(ctx context.Context, env *cli.Env, agent *client.Client, prefix, from string, o ImportOptions) (Changes, error) {
+	remove := o.Delete
 	info, err := os.Stat(from)
 	if err != nil {
 		return Changes{}, cli.ReadFailure("new files", from, err)
@@ -50,7 +52,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return Changes{}, cli.ReadFailure("directory", dir, err)
 	}
 	defer files.Close() //nolint:errcheck // read only
-	i, err := NewImporter(&Writer{env: env, hold: true}, prefix, ImportOptions{Delete: remove}, dir)
+	i, err := NewImporter(&Writer{env: env, agent: agent, hold: true}, prefix, ImportOptions{Delete: remove, MakePrivate: o.MakePrivate}, dir)
 	if err != nil {
 		return Changes{}, err
 	}
@@ -69,7 +71,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 	}
 	sheltered := map[string]bool{}
 	take := func(v *convert.Value) error {
-		if v.Shelter != "" {
+		if isHidden(v) {
 			sheltered[record.Join(prefix, v.Name)] = true
 		}
 		return i.take(ctx, v)
@@ -85,7 +87,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 			}
 		}
 		err = files.File(filepath.Base(from), func(v *convert.Value) error {
-			v.Shelter = files.Shelter(v.Name)
+			v.Hidden = files.Shelter(v.Name).Top // the parents of a source do not decide its mode
 			v.Name = path.Base(target)
 			return take(v)
 		})
@@ -93,12 +95,16 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 	if err == nil {
 		err = i.compareBatch(ctx)
 	}
+	if err == nil && !o.DryRun {
+		err = Unchanged(i.refusal())
+	}
 	if err != nil {
 		return Changes{}, err
 	}
 	i.noteRemarks()
 	i.warnOfCopies(ctx)
 	i.printModes()
+	i.warnOfRefusal()
 	if i.report == (importReport{}) {
 		return Changes{}, cli.Usagef("%s has no files", from).
 			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))

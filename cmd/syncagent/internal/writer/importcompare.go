@@ -64,19 +64,18 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 }
 
 // after sets the mode and expiry of a put to a path that shows old, and returns what the path shows afterwards.
-func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
-	put.Mode = modeFor(v, old.mode)
+func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte, mode modeChange) shown {
 	next := shown{sum: sum, mode: old.mode, version: old.version}
 	if !v.Expires.IsZero() {
 		put.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(v.Expires)}
 		next.expires = v.Expires.UnixMilli()
 	}
-	if put.Mode != nil {
-		next.mode = put.GetMode()
+	if mode.Sets {
+		next.mode = uint32(mode.Mode)
+		put.DefaultMode = next.mode == 0
 	}
-	if v.Chosen && next.mode == 0 {
-		put.Mode = nil
-		put.DefaultMode = true
+	if mode.Sets && next.mode != 0 {
+		put.Mode = new(next.mode)
 	}
 	return next
 }
@@ -126,10 +125,14 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	modes, err := i.decideModes(ctx, i.waits, have)
+	if err != nil {
+		return err
+	}
 	for _, path := range paths {
 		v, old := i.waits[path], have[path]
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
-		next := after(put, v.Value, old, sha256.Sum256(v.content))
+		next := after(put, v.Value, old, sha256.Sum256(v.content), modes[path])
 		if next == old {
 			i.keep(put, v.Value, old)
 			continue
@@ -138,7 +141,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 			return err
 		}
 		i.report.Written++
-		i.noteMode(path, v.Value, old, next.mode, v.content)
+		i.noteMode(path, v.Value, modes[path], v.content)
 		i.intend(put, next.sum)
 		if i.Diff {
 			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))

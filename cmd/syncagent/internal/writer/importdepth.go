@@ -22,19 +22,25 @@ import (
 // refusesShift reports whether an input at the wrong depth is an error. A preview changes nothing, and a rollout can be taken back.
 func (i *Importer) refusesShift() bool { return !i.Yes && !i.DryRun && !i.writer.hold }
 
-// checkAhead refuses an invalid stream, or an input at the wrong depth, before anything is written. A pipe for which there is no room
-// is checked while it is imported, but still before anything is deleted.
+// checkAhead refuses an invalid stream, an input at the wrong depth, or its modes, before anything is written. A pipe for which there is
+// no room is checked while it is imported, but still before anything is deleted.
 func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
+	if i.checksModes() && i.stream {
+		in.Names, in.Check = i.lookAhead(ctx, in.Names), i.lookAhead(ctx, in.Check)
+	}
 	switch {
 	case i.Delete && i.refusesShift() && len(i.census.stored) > 1:
 		err = i.checkDepth(ctx, in)
 	case i.stream && !i.DryRun:
 		err = in.Check(func(*convert.Value) error { return ctx.Err() })
 	}
-	if errors.Is(err, ErrNoRoom) {
-		return nil
+	if err == nil && i.checksModes() && !i.stream {
+		err = i.lookAhead(ctx, in.Private)(func(*convert.Value) error { return ctx.Err() })
 	}
-	return err
+	if err != nil && !errors.Is(err, ErrNoRoom) {
+		return err
+	}
+	return i.endLookAhead(ctx)
 }
 
 // checkDepth refuses an input at the wrong depth. It reads a stream to its end, and a directory only as far as needed.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -30,7 +32,13 @@ type ImportOptions struct {
 	DryRun           bool     // print the changes instead of writing them
 	Include, Exclude []string // patterns, as for a mirror
 	Mode             *uint32  // of all values, 0 for none; nil: that of each file
+	MakePrivate      bool     // a public value may become private
 	FollowLinks      bool     // the directory was opened that way
+}
+
+// AddMakePrivateFlag adds --make-private.
+func (o *ImportOptions) AddMakePrivateFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.MakePrivate, "make-private", false, "let a private file make its public value private")
 }
 
 // Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
@@ -46,7 +54,7 @@ type Importer struct {
 	bar     *cli.Progress
 	report  importReport
 	modes   modeWarnings
-	private madePrivate
+	refused refusals
 
 	newlyPrivate newlyPrivate
 	kubelet      kubeletCopies
@@ -56,6 +64,7 @@ type Importer struct {
 
 	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                 // of their content
+	ahead   map[string]incoming // like waits, while the modes are checked in advance; else nil
 	pending *largePut           // a large file that differs, and is written before the next change; may be nil
 	census  census              // only with --delete
 	empty   bool                // the input had no values so far
@@ -176,7 +185,12 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return i.passOver(v, remark)
 	}
 	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
-	if i.leavesToMirror(v, path) {
+	leftOut, warning := i.keptByMirror(v, path)
+	if warning != "" {
+		i.bar.Clear()
+		i.env.Warn("%s", warning)
+	}
+	if leftOut {
 		i.skipped = append(i.skipped, path)
 		return nil
 	}
@@ -190,7 +204,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		i.bar.Clear()
 		i.env.Warn("%s", v.Warning)
 	}
-	i.sheltered = i.sheltered || v.Shelter != ""
+	i.sheltered = i.sheltered || isHidden(v)
 	if i.Mode != nil {
 		v.Mode = i.Mode
 		v.Chosen = true
@@ -265,6 +279,7 @@ func (i *Importer) Finish(err error) error {
 	if err != nil {
 		return i.writer.Failure(err, "wrote")
 	}
+	i.warnOfRefusal()
 	switch {
 	case i.Diff:
 		i.env.Note("nothing has changed; without --diff: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
@@ -318,10 +333,11 @@ var ErrNoRoom = errors.New("no room to keep the input")
 
 // Input is an open directory or stream.
 type Input struct {
-	Read   func(fn func(*convert.Value) error) error
-	Names  func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
-	Check  func(fn func(*convert.Value) error) error // Names, unless Read checks all values before the first one; only of a stream
-	Within func(*filter.Filter) Input                // the part that a filter selects; only of a directory
-	Count  func() int                                // of files; nil: it is a stream
-	Close  func() error
+	Read    func(fn func(*convert.Value) error) error
+	Names   func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
+	Check   func(fn func(*convert.Value) error) error // Names, unless Read checks all values before the first one; only of a stream
+	Private func(fn func(*convert.Value) error) error // Read for the files that other users cannot read; only of a directory
+	Within  func(*filter.Filter) Input                // the part that a filter selects; only of a directory
+	Count   func() int                                // of files; nil: it is a stream
+	Close   func() error
 }

@@ -36,11 +36,15 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if err != nil {
 		return err
 	}
+	modes, err := i.decideModes(ctx, map[string]incoming{path: {Value: v}}, have)
+	if err != nil {
+		return err
+	}
 	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
 	file, again := value.(io.Seeker)
-	next := after(put, v, old, old.sum)
+	next := after(put, v, old, old.sum, modes[path])
 	if i.Diff {
-		i.noteMode(path, v, old, next.mode, nil)
+		i.noteMode(path, v, modes[path], nil)
 		differs, err := i.diffPut(ctx, put, v, value)
 		if differs {
 			i.report.Written++
@@ -69,7 +73,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if err := i.sendPending(ctx, false); err != nil {
 		return err
 	}
-	l := &largePut{put: put, value: v, old: old, mode: next.mode}
+	l := &largePut{put: put, value: v, old: old, mode: modes[path]}
 	l.file = duplicate(content)
 	if l.file == nil {
 		return i.sendLarge(ctx, l, content, false)
@@ -83,7 +87,7 @@ type largePut struct {
 	put   *apiv1.PutRequest
 	value *convert.Value
 	old   shown
-	mode  uint32
+	mode  modeChange
 	file  *os.File // its content, while it is pending
 }
 
@@ -128,7 +132,7 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	switch {
 	case err == nil:
 		i.report.Written++
-		i.noteMode(path, l.value, l.old, l.mode, nil)
+		i.noteMode(path, l.value, l.mode, nil)
 		i.intendLarge(ctx, l.put, done.GetVersion())
 	case errors.Is(err, errUnchanged):
 		i.keep(l.put, l.value, l.old)

@@ -48,7 +48,7 @@ func (n *newlyPrivate) add(path string, v *convert.Value, mode uint32, content [
 	if n.named.count > maxNamedPaths {
 		return
 	}
-	r := repair{empty: isEmpty(content)}
+	r := repair{empty: content != nil && len(content) == 0}
 	if mode&0o100 != 0 {
 		r.mode = 0o755
 	}

@@ -1,17 +1,18 @@
 package writer
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"syncagent/cmd/syncagent/internal/convert"
 )
 
-// leavesToMirror reports whether a file is left out because a running template or mirror of a single value keeps it: it may have secrets
+// keptByMirror reports whether a file is left out because a running template or mirror of a single value keeps it: it may have secrets
 // of other paths. A file that was written once may have been made for this import. Path is where the import would put it.
-func (i *Importer) leavesToMirror(v *convert.Value, path string) bool {
+func (i *Importer) keptByMirror(v *convert.Value, path string) (leftOut bool, warning string) {
 	if i.dir == "" || v.LeftOut != nil {
-		return false
+		return false, ""
 	}
 	file := filepath.Join(i.dir, v.Name)
 	value, mirrors := mirroredValue(file)
@@ -20,23 +21,17 @@ func (i *Importer) leavesToMirror(v *convert.Value, path string) bool {
 		value, mirrors = mirroredValue(behind)
 		rendered, _ = renderedByTemplate(behind) // the link may have been made to publish it
 	}
-	warn := func(format string, args ...any) {
-		i.bar.Clear()
-		i.env.Warn(format, args...)
-	}
 	switch {
 	case renders:
-		warn("left out %q: a running template renders it", v.Name)
-		return true
+		return true, fmt.Sprintf("left out %q: a running template renders it", v.Name)
 	case mirrors && value != path:
-		warn("left out %q: a running mirror keeps %s there", v.Name, value)
-		return true
+		return true, fmt.Sprintf("left out %q: a running mirror keeps %s there", v.Name, value)
 	case rendered:
-		warn("%q was rendered by a template: all who may read %s get the values in it", v.Name, i.prefix)
+		return false, fmt.Sprintf("%q was rendered by a template: all who may read %s get the values in it", v.Name, i.prefix)
 	case value != "" && value != path:
-		warn("%q was mirrored from %s: all who may read %s get that value", v.Name, value, i.prefix)
+		return false, fmt.Sprintf("%q was mirrored from %s: all who may read %s get that value", v.Name, value, i.prefix)
 	}
-	return false
+	return false, ""
 }
 
 // behindLink returns the file that --follow-links reads for a symbolic link; empty: it is no link.

@@ -12,45 +12,22 @@ import (
 	"syncagent/internal/filemode"
 )
 
-// An import takes modes from files, and most of them were not chosen by anyone. It ignores those where they would let more users at a
-// value. Where it does widen a stored mode, or ignores a mode that the user may expect, it warns.
+// An import takes modes from files, and most of them were not chosen by anyone. It warns where it widens a stored mode, or ignores a
+// mode that the user may expect.
 
-// modeFor returns the mode for the put of a value to a path whose mode is old, or 0 if it has none. With nil the path keeps its mode.
-func modeFor(v *convert.Value, old uint32) *uint32 {
-	mode := uint32(filemode.Of(v.File, 0))
-	switch {
-	case v.Chosen, v.Mode != nil && v.File != 0: // the latter is an export
-		return v.Mode
-	case v.Secret && old == 0:
-		mode = 0o600
-	case v.FromGit && old != 0:
-		mode = withExecutable(old, v.File&0o100 != 0)
-	case v.File == 0o775:
-		mode = uint32(filemode.Of(v.File, uint16(old)))
-	case mode == 0o666&^userfile.Umask() && old != 0 && mode&^old != 0: // a strict umask counts, unless the path is stricter
-		mode = 0
+// noteMode collects the warnings about the mode of a put. Content is nil if it is large.
+func (i *Importer) noteMode(path string, v *convert.Value, c modeChange, content []byte) {
+	i.modes.add(path, v, uint32(c.before.Mode), uint32(c.Mode))
+	if c.before == (filemode.Before{}) && filemode.Private(c.Mode) {
+		i.newlyPrivate.add(path, v, uint32(c.Mode), content)
 	}
-	if mode == 0 {
-		return v.Mode
-	}
-	return &mode
 }
 
-// withExecutable returns a mode that lets its readers run the file, or nobody.
-func withExecutable(mode uint32, executable bool) uint32 {
-	if mode == 0o775 { // the umask of git, as earlier releases stored it
-		mode = 0o755
-	}
-	switch {
-	case !executable:
-		return mode &^ 0o111
-	case mode&0o111 == 0:
-		return mode | mode&0o444>>2
-	}
-	return mode
+// printModes prints all warnings about modes.
+func (i *Importer) printModes() {
+	i.modes.print(i.env)
+	i.printNewlyPrivate()
 }
-
-const becomesPublic = "values from a private file or directory will be public, so mirrors may let every user read them"
 
 // modeWarning returns what the user must know about the put of a file to a path, or nothing. Old and now are its modes before and after.
 func modeWarning(v *convert.Value, old, now uint32) string {
@@ -58,8 +35,6 @@ func modeWarning(v *convert.Value, old, now uint32) string {
 	switch {
 	case v.Chosen:
 		return ""
-	case v.Shelter != "" && isPublic(now):
-		return becomesPublic
 	case v.File == 0: // the input names the mode, or has none
 		return ""
 	case old != 0 && now&^old&readWrite != 0:
@@ -104,9 +79,7 @@ func (w modeWarnings) add(path string, v *convert.Value, old, now uint32) {
 		return
 	}
 	paths := w[text]
-	if text == becomesPublic {
-		path = fmt.Sprintf("%s (from %s)", path, v.Shelter)
-	} else if old != now {
+	if old != now {
 		path = fmt.Sprintf("%s (%04o to %04o)", path, old, now)
 	}
 	paths.add(path)
@@ -119,7 +92,7 @@ func (w modeWarnings) addUnchanged(path string, v *convert.Value, stored uint32)
 	const readOrRun = 0o144
 	file := uint32(v.File.Perm())
 	usual := file == 0o644 || file == 0o664 || file == 0o775 || file == 0o666&^userfile.Umask()
-	if v.Chosen || v.FromGit || !usual || stored == 0 || (file^stored)&readOrRun == 0 {
+	if v.Chosen || v.FromGit || v.Shelter.Closed.Private() || !usual || stored == 0 || (file^stored)&readOrRun == 0 {
 		return
 	}
 	paths := w[text]
@@ -131,9 +104,7 @@ func (w modeWarnings) print(env *cli.Env) {
 	for _, text := range slices.Sorted(maps.Keys(w)) {
 		env.Warn("%s: %s", text, w[text])
 	}
-	if w[becomesPublic].count > 0 {
-		env.Hint("`syncagent import --mode 0600` keeps them private")
-	} else if len(w) > 0 {
+	if len(w) > 0 {
 		env.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")
 	}
 }

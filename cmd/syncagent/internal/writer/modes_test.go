@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/internal/filemode"
 )
 
 func TestImportWidensNoModeInSilence(t *testing.T) {
@@ -34,10 +35,7 @@ func TestImportWidensNoModeInSilence(t *testing.T) {
 		{"a key in git", 0o664, true, 0o600, 0o600, ""},
 	} {
 		v := &convert.Value{File: c.file, FromGit: c.git}
-		got := c.old
-		if mode := modeFor(v, c.old); mode != nil {
-			got = *mode
-		}
+		got := uint32(filemode.Decide(modeWrite(v), filemode.Before{State: filemode.Present, Mode: uint16(c.old)}).Mode)
 		warning := modeWarning(v, c.old, got)
 		if got != c.want || !strings.Contains(warning, c.warning) || (warning == "") != (c.warning == "") {
 			t.Errorf("%s: %04o with the warning %q, want %04o and %q", c.name, got, warning, c.want, c.warning)

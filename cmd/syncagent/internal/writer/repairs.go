@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/filter"
 	"syncagent/internal/shell"
 )
 
@@ -108,4 +110,41 @@ func (w *Writer) putsAgain(r repair, paths []string) (commands []string) {
 		}
 	}
 	return commands
+}
+
+// repairs returns the commands for some paths of an import. Only a directory can be imported again in parts: a stream may be gone, and
+// a pattern for one of its values would also select the values below that one.
+func (i *Importer) repairs(r repair, paths []string) (commands []string) {
+	if i.dir == "" {
+		return i.writer.putsAgain(r, paths)
+	}
+	return []string{i.importAgain(r, i.includeFlags(paths))}
+}
+
+// importAgain returns the command that imports the input with a mode. The further flags are quoted already.
+func (i *Importer) importAgain(r repair, quotedFlags []string) string {
+	words := []string{"syncagent import", shell.Quote(i.source), shell.Quote(i.prefix), i.writer.repairFlags(r)}
+	if i.FollowLinks {
+		words = append(words, "--follow-links")
+	}
+	return strings.Join(append(words, quotedFlags...), " ")
+}
+
+// includeFlags returns the flags that select exactly these paths.
+func (i *Importer) includeFlags(paths []string) (flags []string) {
+	for _, path := range paths {
+		flags = append(flags, "--include", shell.Quote(filter.Exactly(record.Relative(i.prefix, path), i.prefix, i.source)))
+	}
+	return flags
+}
+
+// selectionFlags returns the flags that select what this import selects.
+func (i *Importer) selectionFlags() (flags []string) {
+	for _, pattern := range i.Include {
+		flags = append(flags, "--include", shell.Quote(pattern))
+	}
+	for _, pattern := range i.Exclude {
+		flags = append(flags, "--exclude", shell.Quote(pattern))
+	}
+	return flags
 }

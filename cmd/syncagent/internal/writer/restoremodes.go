@@ -1,11 +1,11 @@
 package writer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/filemode"
 )
 
 // RestoredModes finds the values that a restore leaves with another mode than they had. The agent never widens a mode for a restore,
@@ -27,7 +27,7 @@ func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredMode
 	err := m.restored.each(maxBatchPaths, func(r repair, paths []string) error {
 		_, err := w.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Paths: paths}, func(e *apiv1.Entry) error {
 			now := e.GetMode()
-			wouldReturn := w.DryRun && !widens(now, r.mode)
+			wouldReturn := w.DryRun && !filemode.Widens(uint16(now), uint16(r.mode))
 			if now != r.mode && !wouldReturn {
 				named.add(fmt.Sprintf("%s (%s, was %s)", e.GetPath(), modeText(now), modeText(r.mode)))
 				left.add(r, e.GetPath())
@@ -49,6 +49,3 @@ func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredMode
 	}
 	return true
 }
-
-// widens reports whether a change of mode may let more users read or write a file. A mode of 0 is none.
-func widens(from, to uint32) bool { return cmp.Or(to, 0o644)&^from&0o066 != 0 }
