@@ -251,7 +251,7 @@ var table = []row{
 	{of: "Agent.ConfirmMirror", request: `{"name":"$CLIENT"}`, promise: "the mirror held something", before: mirrorsOn("subject", "$P"), refused: true},
 	{of: "Mirrors.ResetMirror", request: `{"name":"$CLIENT"}`, promise: "the new directory gets all that the host may read", before: haltsMirror,
 		inEnd: mirrorComesTo("subject", "")},
-	{of: "Mirrors.ReportMirror", request: `{"id":"$CLIENT","mirror":{"name":"$CLIENT","prefix":"$P","dir":"$D/out","mode":"pull","state":"ok"}}`,
+	{of: "Mirrors.ReportMirror", request: `{"id":"$CLIENT","revision":8,"mirror":{"name":"$CLIENT","prefix":"$P","dir":"$D/out","mode":"pull","state":"ok"}}`,
 		promise: "status lists the mirror", atOnce: sees("subject", "status -o json", prints("$D/out"))},
 	{of: "Storage.Compact", request: `{}`, promise: "no value changes", effect: unchanged},
 	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged, atOnce: notErased},
