@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -42,29 +43,59 @@ func isJSON(text []byte) bool {
 
 // parseYAML returns the one document that has content. Empty ones do not count, since many files begin or end with ---.
 func parseYAML(text []byte, check func() error) (*yaml.Node, error) {
-	in := &checkedReader{text: bytes.NewReader(text), check: check}
 	top := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: 1}
+	err := documents(text, check, func(line int, n *yaml.Node) error {
+		switch {
+		case n.Tag == "!!null":
+		case top.Tag == "!!null":
+			top = n
+		default:
+			return &Error{Line: line, Reason: "a second document begins", Hint: "split the text at its --- lines, and use each document by itself"}
+		}
+		return nil
+	})
+	return top, err
+}
+
+// documents calls fn with the first line and the top node of each document.
+func documents(text []byte, check func() error, fn func(line int, top *yaml.Node) error) error {
+	in := &checkedReader{text: bytes.NewReader(text), check: check}
 	for d := yaml.NewDecoder(in); ; {
 		var document yaml.Node
 		err := d.Decode(&document)
 		if errors.Is(err, io.EOF) {
-			return top, nil
+			return nil
 		}
 		if err != nil {
-			return nil, cmp.Or(in.err, SyntaxError(err, text))
+			return cmp.Or(in.err, SyntaxError(err, text))
 		}
-		if err := checkAnchors(&document); err != nil {
-			return nil, err
+		if err := cmp.Or(checkAnchors(&document), fn(document.Line, document.Content[0])); err != nil {
+			return err
 		}
-		for _, n := range document.Content {
-			switch {
-			case n.Tag == "!!null":
-			case top.Tag == "!!null":
-				top = n
-			default:
-				return nil, &Error{Line: document.Line, Reason: "a second document begins", Hint: "split the text at its --- lines, and use each document by itself"}
+	}
+}
+
+// CheckMarks refuses the tags and anchors that Parse refuses, for a text with any number of documents that another decoder reads.
+// An error of check ends it.
+func CheckMarks(text []byte, check func() error) error {
+	if !bytes.ContainsAny(text, "!&") {
+		return nil
+	}
+	return documents(text, check, func(_ int, top *yaml.Node) (err error) {
+		walk(top, func(n *yaml.Node) {
+			if err == nil && n.Kind != yaml.AliasNode && !slices.Contains(knownTags, n.Tag) {
+				err = tagError(n.Line, "a value")
 			}
-		}
+		})
+		return err
+	})
+}
+
+// walk calls fn for a node and all below it, without following aliases.
+func walk(n *yaml.Node, fn func(*yaml.Node)) {
+	fn(n)
+	for _, child := range n.Content {
+		walk(child, fn)
 	}
 }
 
@@ -87,19 +118,14 @@ func (r *checkedReader) Read(b []byte) (int, error) {
 func checkAnchors(document *yaml.Node) error {
 	var empty []*yaml.Node
 	used := map[*yaml.Node]bool{}
-	var walk func(*yaml.Node)
-	walk = func(n *yaml.Node) {
+	walk(document, func(n *yaml.Node) {
 		if n.Kind == yaml.AliasNode {
 			used[n.Alias] = true
 		}
 		if n.Anchor != "" && n.Tag == "!!null" && n.Value == "" {
 			empty = append(empty, n)
 		}
-		for _, child := range n.Content {
-			walk(child)
-		}
-	}
-	walk(document)
+	})
 	for _, n := range empty {
 		if !used[n] {
 			return &Error{Line: n.Line, Reason: "an anchor (&NAME) has no value", Hint: "put a text that begins with & into quotation marks"}
@@ -141,7 +167,7 @@ func parseJSON(text []byte, check func() error) (*yaml.Node, error) {
 		case string:
 			n.Tag, n.Value, n.Style = "!!str", token, yaml.DoubleQuotedStyle
 		case json.Number:
-			n.Tag, n.Value = "!!float", token.String()
+			n.Tag, n.Value, n.Style = "!!float", token.String(), yaml.TaggedStyle
 		case bool:
 			n.Tag, n.Value = "!!bool", strconv.FormatBool(token)
 		default:

@@ -98,7 +98,7 @@ func (n Node) Kind() Kind {
 // Line returns where the node begins.
 func (n Node) Line() int { return n.node.Line }
 
-// Plain reports whether a scalar has neither quotation marks nor a tag.
+// Plain reports whether a scalar is of YAML, and has neither quotation marks nor a tag.
 func (n Node) Plain() bool { return n.node.Style == 0 }
 
 // Text returns a scalar as it is written. Null is empty.
@@ -224,16 +224,20 @@ func (n Node) visit(path string, child *yaml.Node) (Node, error) {
 	if err := n.options.Check(path, child.Value); err != nil {
 		return Node{}, err
 	}
-	if !slices.Contains(knownTags, child.Tag) { // the error omits the tag: it may be a password that begins with !
-		const has = " has a tag (!NAME) that only another program knows"
-		what := "the value of " + path
+	if !slices.Contains(knownTags, child.Tag) {
 		if path == "" {
-			what = "the document"
+			return Node{}, tagError(line, "the document")
 		}
-		return Node{}, &Error{
-			Line: line, Reason: "a value" + has, Detail: fmt.Sprintf("line %d: %s%s", line, what, has),
-			Hint: "write the value itself there; put a text that begins with ! into quotation marks",
-		}
+		return Node{}, tagError(line, "the value of "+path)
 	}
 	return Node{Path: path, node: child, depth: n.depth + 1, options: n.options}, nil
+}
+
+// tagError omits the tag: it may be a password that begins with !.
+func tagError(line int, what string) error {
+	const has = " has a tag (!NAME) that only another program knows"
+	return &Error{
+		Line: line, Reason: "a value" + has, Detail: fmt.Sprintf("line %d: %s%s", line, what, has),
+		Hint: "write the value itself there; put a text that begins with ! into quotation marks",
+	}
 }

@@ -105,11 +105,10 @@ func parseYAML(s string) (any, error) {
 	if err := parseable(s, maxItems/2, "\n", ",", "[", "{", "- ", "? ", ": "); err != nil {
 		return nil, err
 	}
-	// Aliases may add as much as an ordinary document needs, but not fill the memory.
-	top, err := yamltext.Parse([]byte(s), yamltext.Options{Work: min(maxRead, 16<<20+32*len(s))})
+	top, err := yamltext.Parse([]byte(s), yamltext.Options{Work: maxRead})
 	var v any
 	if err == nil {
-		v, err = fromYAML(top)
+		v, err = fromYAML(top, new(maxItems))
 	}
 	bad, ok := errors.AsType[*yamltext.Error](err)
 	if !ok {
@@ -122,14 +121,19 @@ func parseYAML(s string) (any, error) {
 	return nil, invalid
 }
 
-func fromYAML(n yamltext.Node) (any, error) {
+// fromYAML converts a node. Left counts the values that may still be made, since aliases make much of little.
+func fromYAML(n yamltext.Node, left *int) (any, error) {
+	*left--
+	if *left < 0 {
+		return nil, &yamltext.Error{Line: n.Line(), Reason: yamltext.TooLarge}
+	}
 	switch n.Kind() {
 	case yamltext.Null:
 		return null(nil), nil
 	case yamltext.List:
 		list := []any{}
 		err := n.Items(func(item yamltext.Node) error {
-			v, err := fromYAML(item)
+			v, err := fromYAML(item, left)
 			list = append(list, v)
 			return err
 		})
@@ -140,7 +144,7 @@ func fromYAML(n yamltext.Node) (any, error) {
 			if _, ok := plainInt(f.Name); ok && f.Numbered {
 				numbers++
 			}
-			m[f.Name], err = fromYAML(f.Value)
+			m[f.Name], err = fromYAML(f.Value, left)
 			return err
 		})
 		if numbers > 0 && numbers == len(m) {
@@ -175,6 +179,7 @@ func yamlScalar(n yamltext.Node) (any, error) {
 	value, ok := yamlNumber(text)
 	switch {
 	case ok:
+		value.ofYAML = n.Plain() || !json.Valid([]byte(text))
 		return write(value), nil
 	case n.Plain():
 		return text, nil // too large for a float

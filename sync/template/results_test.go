@@ -194,6 +194,7 @@ func TestYAMLKeepsItsTexts(t *testing.T) {
 			`{"debug":false,"half":0.5,"none":null,"seven":7,"tls":true,"version":1.10,"zip":"01067"}`},
 		{`{{ $m := parseYAML "10: a\n9: b" }}{{ range $m }}{{ . }}{{ end }} {{ index $m 9 }}{{ index $m "10" }} {{ toJSON $m }}`, `ba ba {"10":"a","9":"b"}`},
 		{`{{ parseYAML "---\na: 1\n---\n" | toJSON }} {{ parseYAML "[!!str 1, 'no', !!bool yes, !!binary aGk=]" | toJSON }}`, `{"a":1} ["1","no",true,"hi"]`},
+		{`{{ parseYAML "[1e-7]" | toYAML }} {{ parseYAML "a: 1e-7" | toYAML }}`, "- 1.0e-7 a: 1e-7"},
 		{`{{ $t := "a: 1\n---\nb: 2" }}{{ parseYAML $t }}`, "!a second document begins, near its line 2"},
 		{`{{ printf "a: !%s x" .db.user | parseYAML }}`, "!has a tag"}, {`{{ printf "a: &%s" .db.user | parseYAML }}`, "!an anchor"},
 		{`{{ printf "%s: 1\n%[1]s: 2" .db.user | parseYAML }}`, "!already set"}, {`{{ parseYAML "!!int a" }}`, "!does not fit its tag"},

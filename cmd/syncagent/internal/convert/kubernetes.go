@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/yamltext"
 )
 
 // kubeDocument is an object of Kubernetes, or a list of them.
@@ -85,6 +86,11 @@ func readKubernetes(p *pairs) error {
 	}
 	if len(objects) == 0 && !list {
 		return errorf("it has no object of Kubernetes")
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) { // the decoder would read the password &abc as empty
+		if err := yamltext.CheckMarks(text, checkMemory); err != nil {
+			return yamlError(err)
+		}
 	}
 	namespaces := map[string]bool{}
 	for _, o := range objects {
