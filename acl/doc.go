@@ -30,7 +30,7 @@
 // grants nothing. The word deny is reserved.
 //
 // A rule for a path below /.sys/invite makes a retired key an invitation: see Invitation. A comment that begins with #handover
-// replaces the admin keys: see Handover.
+// replaces the admin keys: see Handover. For the comment `# kept`, see Policy.Trusts.
 //
 // # Use
 //

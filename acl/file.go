@@ -61,6 +61,7 @@ type File struct {
 	Warnings   []Warning // in the order of lines
 
 	past map[record.PublicKey][]Rule // the rules of each retired key; see pastMark
+	kept map[record.PublicKey]bool   // see keptMark
 
 	lineage *Lineage // nil: the text has no parent
 	// While a fork is open, agents judge by a file with further lines: see withForks.

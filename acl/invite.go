@@ -104,9 +104,12 @@ func (f *File) marks(i Invitation, path string) bool {
 	return slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Subject == i.Name && r.Op == Write && r.Path == path })
 }
 
+// Reminds reports whether the end of an invitation brings a reminder to renew it: it is permanent, and no admin has retired it.
+func (f *File) Reminds(i Invitation) bool { return i.Permanent && !f.marks(i, withdrawnPath) }
+
 // withdraw marks a permanent invitation as ended on purpose, which its date cannot say. It reports whether that is new.
 func (d *document) withdraw(f *File, i Invitation) bool {
-	if !i.Permanent || f.marks(i, withdrawnPath) {
+	if !f.Reminds(i) {
 		return false
 	}
 	d.append(i.Name + " " + withdrawnPath + " write")
@@ -118,7 +121,7 @@ func (p *Policy) InvitationsToRenew(now time.Time) (due []Invitation) {
 	permanent := slices.DeleteFunc(p.File().Invitations(), func(i Invitation) bool { return !i.Permanent || p.Revoked(i.Key) })
 	for _, i := range permanent {
 		renewed := slices.ContainsFunc(permanent, func(o Invitation) bool { return o.Group == i.Group && o.Until.After(i.Until) })
-		if !renewed && i.Until.Before(now.Add(renewalNotice)) && !p.file.marks(i, withdrawnPath) {
+		if !renewed && i.Until.Before(now.Add(renewalNotice)) && p.file.Reminds(i) {
 			due = append(due, i)
 		}
 	}

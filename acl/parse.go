@@ -118,7 +118,7 @@ func (p *parser) line() {
 	}
 	p.fields = fieldsOf(p.raw)
 	if len(p.fields) == 0 {
-		p.lineage.read(p.raw)
+		p.comment()
 		return
 	}
 	first := p.fields[0]
@@ -139,6 +139,19 @@ func (p *parser) line() {
 		p.once[first.text] = p.num
 		st.parse(p)
 	}
+}
+
+// comment takes a line without a statement, if commands have written it for agents.
+func (p *parser) comment() {
+	p.lineage.read(p.raw)
+	key, marks := keptKey(p.raw)
+	if !marks {
+		return
+	}
+	if p.file.kept == nil {
+		p.file.kept = map[record.PublicKey]bool{}
+	}
+	p.file.kept[key] = true
 }
 
 // words checks the number of fields.

@@ -210,9 +210,14 @@ func (p *Policy) Allowed(author record.PublicKey, tags []record.Tag, v record.Ve
 	return p.kept(author, v)
 }
 
-// Trusts reports whether a rule could allow a version: its author is an identity that is not revoked, and was not retired at its date.
+// Trusts reports whether a file may have a version until its successor goes live, even if no rule allows it. That holds if its author is
+// an identity that is not revoked, and was not retired at its date; or if the author's values were kept when it was put out.
 func (p *Policy) Trusts(author record.PublicKey, v record.Version) bool {
-	return p.principal(author).trusted(v)
+	w := p.principal(author)
+	if w == nil {
+		return p.orNone().file.Kept(author)
+	}
+	return w.trusted(v)
 }
 
 // Prefixes yields the prefixes other than "/" that have rules, in any order. Rights differ between a path and the one above it only

@@ -17,13 +17,15 @@ func TestWhichVoidVersionsAreForcedOut(t *testing.T) {
 		name            string
 		retired         time.Duration // from the write on
 		revoked, former bool
-		stays           bool
+		kept, stays     bool
 	}{
 		{name: "right lost", stays: true},
 		{name: "retired later", retired: time.Minute, stays: true},
 		{name: "retired before", retired: -time.Minute},
 		{name: "revoked", revoked: true},
 		{name: "no identity", former: true},
+		{name: "revoked, values kept", revoked: true, former: true, kept: true, stays: true},
+		{name: "no identity, values kept", former: true, kept: true, stays: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n, a, b, _ := three(t, 1)
@@ -33,11 +35,15 @@ func TestWhichVoidVersionsAreForcedOut(t *testing.T) {
 			a.put("/replaced", "new")
 			a.Keep(map[record.Version]string{replaced: "/replaced", last: "/last"}, nil)
 			names, lines := []string{"a", "b"}, []string{"a peer", "a / rw"}
+			if c.former {
+				names = names[:1]
+			}
+			if c.kept {
+				lines = append(lines, "# kept "+author.String())
+			}
 			switch {
 			case c.revoked:
 				lines = append(lines, "revoke "+author.String())
-			case c.former:
-				names = names[:1]
 			case c.retired != 0:
 				lines = append(lines, retired(replaced.HLC.Time().Add(c.retired)))
 			}
