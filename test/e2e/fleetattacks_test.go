@@ -150,7 +150,7 @@ var fleetAttacks = []struct {
 		if !strings.Contains(s.before, "/old/x=stolen10 ") {
 			return "the stolen key does not work: " + s.before
 		}
-		s.a.Must("acl", "revoke", "old")
+		s.a.Must("acl", "revoke", "old", "--drop")
 		process.Eventually(s.t, func() error { return s.a.Shows("/old/x", "good") })
 		return s.outcome()
 	}},

@@ -10,7 +10,7 @@ import (
 func TestFrozenServices(t *testing.T) {
 	testslow.Mark(t)
 	const (
-		apply = "syncagent services apply services.yaml --wait all >out 2>&1"
+		apply = "echo '# an unchanged text is not published' >>services.yaml; syncagent services apply services.yaml --wait all >out 2>&1"
 		// The apply comes last: when it returns, the follower has looked at every unit.
 		frozen = apply + `; grep 'mirror@stopped does not run on web1' out; grep 'mirror@masked does not run on web1' out
 			test "$(systemctl is-active syncagent-mirror@stopped)" = inactive; test "$(systemctl is-enabled syncagent-mirror@masked)" = masked

@@ -46,7 +46,7 @@ func TestMariaDB(t *testing.T) {
 	s.write("syncagent put /etc/mysql/mariadb.conf.d/99-later.cnf '# restarts it'", 0)
 	s.expect("a revocation that keeps all", always(markGood))
 
-	h.must(`sed -i 's/timeout: .*/timeout: 15s/' services.yaml; syncagent services apply services.yaml --wait all
+	h.must(`syncagent services show | sed 's/timeout: .*/timeout: 15s/' | syncagent services apply - --wait all
 		mkdir -p /etc/systemd/system/mariadb.service.d
 		printf '[Service]\nExecStartPre=/bin/sleep 16\n' >/etc/systemd/system/mariadb.service.d/slow.conf; systemctl daemon-reload`)
 	h.must(mariaDB.put(mariaDB.good, markLast))

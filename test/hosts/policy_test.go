@@ -67,7 +67,7 @@ func TestPolicy(t *testing.T) {
 			before: `web1: syncagent acl show | grep -v '^keep ' >pruned.txt; syncagent acl apply pruned.txt --keep; syncagent get /shop/banner | grep new
 				web1: syncagent acl revert "$(awk '/^serial/ {print $2}' policy.txt)"; syncagent acl can ci write /shop
 				web2: ` + startsFromFile + `
-				web1: syncagent acl admit web2 --replace -y; syncagent acl revoke ci --keep-all; syncagent acl revoke web4
+				web1: syncagent acl admit web2 --replace -y; syncagent acl revoke ci --keep-all; syncagent acl revoke web4 --drop
 				web1: syncagent acl admit "$(syncagent id new ci --out ci-new.key)" --group ''; syncagent acl can ci write /site`,
 			then: `web2: ! syncagent get /certs/early
 				web2: syncagent get /both/y | grep two

@@ -26,6 +26,8 @@ type admitOptions struct {
 	groupGiven        bool // else groups has only the default
 	all, replace, yes bool
 	drop              bool
+
+	fromIDNew map[string]bool // by peer ID; chooseHosts fills it
 }
 
 // Admit returns the command `syncagent acl admit`.
@@ -38,7 +40,8 @@ func Admit(env *cli.Env) *cobra.Command {
 		Long: `Add hosts or keys to the policy and to a group. Running it again changes nothing.
 
 NAME is a member, or a host that "syncagent acl pending" lists. LINE is what "syncagent join" or
-"syncagent id new" has printed; FILE or standard input (-) has such lines.`,
+"syncagent id new" has printed; FILE or standard input (-) has such lines. A line of "id new" needs
+--group, unless it replaces a key.`,
 		Example: `  # Admit a host that is waiting
   syncagent acl admit web2
 
@@ -72,6 +75,7 @@ NAME is a member, or a host that "syncagent acl pending" lists. LINE is what "sy
 }
 
 func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) error {
+	o.fromIDNew = map[string]bool{}
 	hosts, err := chooseHosts(ctx, env, args, o)
 	if err == nil {
 		err = checkKeys(ctx, env, hosts)
@@ -84,7 +88,7 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 		last = p
 		left := hosts
 		if o.replace && !o.groupGiven {
-			left, err = guardUnreplaced(ctx, env, p.now, hosts)
+			left, err = guardUnreplaced(ctx, env, p.now, hosts, o.fromIDNew)
 		}
 		if err != nil || len(left) == 0 {
 			return nil, err

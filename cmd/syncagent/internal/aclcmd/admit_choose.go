@@ -65,11 +65,19 @@ func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptio
 
 // chooseLines returns the hosts that identity lines mean.
 func chooseLines(ctx context.Context, env *cli.Env, words []string, o admitOptions) ([]acl.Identity, error) {
-	hosts, err := identityLines(env, words)
-	if err == nil && o.replace {
-		err = inheritNames(ctx, env, hosts)
+	hosts, err := identityLines(env, words, o.fromIDNew)
+	if err != nil {
+		return nil, err
 	}
-	return hosts, err
+	if o.replace { // see guardUnreplaced
+		return hosts, inheritNames(ctx, env, hosts)
+	}
+	for _, id := range hosts {
+		if o.fromIDNew[id.Key.String()] && !o.groupGiven {
+			return nil, errNoGroup(id.Alias)
+		}
+	}
+	return hosts, nil
 }
 
 // candidates holds the hosts that the given names may refer to at present.

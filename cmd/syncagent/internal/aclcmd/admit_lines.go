@@ -10,15 +10,19 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/configs/usertext"
 	"syncagent/internal/lazyregexp"
 )
 
-var comment = lazyregexp.New(`(?m)#.*$`)
+var (
+	comment   = lazyregexp.New(`(?m)#.*$`)
+	markedKey = lazyregexp.New(`(\w+)[ \t]+` + hostcmd.IDNewMark)
+)
 
 // identityLines reads the lines of hosts to admit: the arguments, or the text of @FILE or standard input. Each line may be
-// several arguments.
-func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err error) {
+// several arguments. It notes in fromIDNew, by peer ID, which lines come from `id new`.
+func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hosts []acl.Identity, err error) {
 	const hint = "LINE is what `syncagent join` printed: identity NAME PEERID"
 	text, seen, err := env.TextOf("list", strings.Join(words, " "), acl.MaxText)
 	if err != nil {
@@ -27,6 +31,10 @@ func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err erro
 	if !seen && !strings.Contains(text, "12D3KooW") { // it may be the wrong file, which is not for the terminal
 		text = ""
 	}
+	for _, m := range markedKey.FindAllStringSubmatch(text, -1) {
+		fromIDNew[m[1]] = true
+	}
+	text = markedKey.ReplaceAllString(text, "$1") // the shell may have joined the lines, so this comment must not hide the next ones
 	words = strings.Fields(unquoted(comment.ReplaceAllString(text, "")))
 	lines := strings.Split(" "+strings.Join(words, " "), " identity ")
 	for _, line := range lines[1:] { // what is before the first may be the command, if that was copied, too
@@ -40,6 +48,13 @@ func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err erro
 		return nil, cli.Usagef("no line to admit").WithHint(hint)
 	}
 	return hosts, nil
+}
+
+// errNoGroup returns the error for a key of `id new` that would get the default group. It may be a job's, and that group has the rights
+// of a host.
+func errNoGroup(name string) error {
+	return cli.Usagef("the line of `id new` does not say whether %s is a job or a host", name).
+		WithHint("add --group '' for a job that has only the rules of its name, or --group %s for a host", DefaultGroup)
 }
 
 // checkKeys refuses keys that were mistyped, as far as anybody can tell: a host may wait with the right one, and half of all numbers of

@@ -1,23 +1,24 @@
 package aclcmd
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
 )
 
 type applyOptions struct {
-	adminKey string
-	loss     lossOptions
-	merge    bool // only of apply and edit
+	adminKey  string
+	loss      lossOptions
+	merge     bool // only of apply and edit
+	overwrite bool // only of apply
 }
 
 // Apply returns the command `syncagent acl apply`.
@@ -28,8 +29,8 @@ func Apply(env *cli.Env) *cobra.Command {
 		Short: "Sign a policy file and put it in force",
 		Long: `Check a policy file, sign it with the admin key, and put it in force on all hosts.
 
-A policy also applies to past writes. If this one would lose values or undo a newer change, the
-command changes nothing and exits with 6.`,
+A policy also applies to past writes. If this one would lose values or undo a change that the file
+has not seen, the command changes nothing and exits with 6. An unchanged text is not signed again.`,
 		Example: `  # Apply an edited copy from "syncagent acl show"
   syncagent acl apply policy.txt
 
@@ -38,6 +39,7 @@ command changes nothing and exits with 6.`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	o.add(cmd)
+	cmd.Flags().BoolVar(&o.overwrite, "overwrite", false, "undo changes that were made since the file was saved")
 	return cmd
 }
 
@@ -73,14 +75,40 @@ func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, c
 		if err != nil {
 			return nil, err
 		}
+		if !o.overwrite {
+			if err := p.refuseOutdated(ctx, env, name, text, next); err != nil {
+				return nil, err
+			}
+		}
+		if p.now == nil || !isCopy(text, p.origin, p.now.Signed) {
+			p.edition = new(edition.Of(text))
+		}
+		p.mayRepeat, err = p.needsNoSignature(ctx, env, next)
+		if err != nil {
+			return nil, err
+		}
 		for _, w := range newWarnings(p.file(), p.origin, next) {
 			env.Warn("%s: %s", name, w) // not through p.warnings, which would ask a question
 		}
 		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
-			p.warnings = append(p.warnings, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
+			p.risks = append(p.risks, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
 		}
 		return p.carryKeeps(ctx, env, text, completed, o.loss)
 	})
+}
+
+// needsNoSignature reports whether signing the text in force again would bring nothing. A new signature may be what the admin is after,
+// and so may a higher serial or the end of a fork.
+func (p *change) needsNoSignature(ctx context.Context, env *cli.Env, next *acl.File) (bool, error) {
+	if p.now == nil || p.merge == mergeAll || !p.hasSigned(p.now.Signed) || next.Serial > p.serial {
+		return false, nil
+	}
+	if len(p.forks) == 0 {
+		return true, nil
+	}
+	log, err := askLog(ctx, env)
+	ends := func(fork *acl.Signed) bool { return len(missingChanges(next, p.now.Signed, fork, log)) == 0 }
+	return !slices.ContainsFunc(p.forks, ends), err
 }
 
 // newWarnings returns the warnings of `acl check` that the next text has, and the text in force has not. That one may be nil.
@@ -120,20 +148,5 @@ func (p *change) prepare(ctx context.Context, env *cli.Env, name string, text []
 		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
 			WithHint("remove its network line")
 	}
-	if p.now != nil && file.Serial > 0 && file.Serial <= p.now.Serial && !madeFrom(text, p.now.Signed) {
-		return nil, api.Errorf(api.CodePrecondition, "%s has serial %d, in force is another text with serial %d", name, file.Serial, p.now.Serial).
-			WithHint("edit the output of `syncagent acl show` and leave its signature in, so that no other change is lost; a file without a serial line replaces any policy")
-	}
 	return p.completeAndTest(ctx, env, name, text, file)
-}
-
-// madeFrom reports whether a text is an edited copy of a signed one. A copy of an older text would undo what others signed
-// since.
-func madeFrom(text []byte, of *acl.Signed) bool {
-	for _, s := range of.Signatures { // nothing else has them; an editor may have changed the space around them
-		if !bytes.Contains(text, []byte(base64.StdEncoding.EncodeToString(s.Sig))) {
-			return false
-		}
-	}
-	return true
 }

@@ -22,6 +22,7 @@ func Diff(env *cli.Env) *cobra.Command {
 		Short: "Show what a policy file would change: permissions and values",
 		Long: `Compare a policy file with the policy in force. The output lists
 
+  > <   lines that the policy would gain or lose
   + -   permissions that an identity would gain or lose at a prefix
   =     permissions that stay below a prefix where others are lost
   ~ !   paths on this agent that would show another version, or lose their value`,
@@ -50,6 +51,14 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	next, err := acl.Parse(completed)
+	if err != nil {
+		return err
+	}
+	undone, err := p.undoneBy(ctx, env, text, next)
+	if err != nil {
+		return err
+	}
 	text, err = p.carryKeeps(ctx, env, text, completed, lossOptions{})
 	if err != nil {
 		return err
@@ -60,10 +69,21 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	var changes []*apiv1.PathChange
 	e, err := settle(ctx, env, p, lossOptions{}, previewOptions{rights: true, askReaders: true, changes: &changes})
 	if err != nil {
+		return cli.NeedsRead(err, "/")
+	}
+	removed, err := p.warnOfLostServices(ctx, env)
+	if err != nil {
 		return err
 	}
 	show := func(result map[string]any, words ...any) {
 		env.Show(result, func() { fmt.Fprintln(env.Stdout, words...) })
+	}
+	for _, change := range acl.Changes(now.File, p.next) {
+		sign, kind := ">", "added"
+		if change[0] == '-' {
+			sign, kind = "<", "removed"
+		}
+		show(map[string]any{"type": kind, "line": change[2:]}, sign, change[2:])
 	}
 	for _, r := range e.rights {
 		for _, kind := range []struct {
@@ -95,7 +115,10 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.displacingLines(), e.stranded(), exposures(p, e), lossLines(e.reads, 0)) {
 		env.Warn("%s", line)
 	}
-	for _, group := range p.warnOfLostServices(ctx, env) {
+	if len(undone) > 0 {
+		env.Warn("%s", cli.Listed("`syncagent acl apply` refuses this file, because it would undo these later changes", undone))
+	}
+	for _, group := range removed {
 		env.Warn("`syncagent acl apply` refuses to remove %s while the services file has services for it", group)
 	}
 	return nil

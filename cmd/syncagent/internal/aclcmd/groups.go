@@ -19,7 +19,10 @@ import (
 // guardServices returns a check that refuses to remove a group whose services run on members, and then calls the next check.
 func guardServices(env *cli.Env, drop bool, next func(context.Context, *change) error) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
-		removed := p.warnOfLostServices(ctx, env)
+		removed, unread := p.warnOfLostServices(ctx, env)
+		if unread != nil {
+			env.Warn("%v", unread)
+		}
 		if len(removed) == 0 || drop {
 			return next(ctx, p)
 		}
@@ -41,15 +44,21 @@ type lostService struct {
 }
 
 // warnOfLostServices names the services that members would lose. It returns the groups with services and members that the text removes.
-func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed []string) {
+// With an error, there may be more.
+func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed []string, err error) {
 	departures := p.departures(ctx, env)
 	if len(departures) == 0 {
-		return nil
+		return nil, nil
 	}
-	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL})
 	published, unread := services.ReadOutlines(ctx, env)
-	if err := cmp.Or(api.IncompleteError(api.ServicesPrefix, gaps), unread); err != nil {
-		env.Warn("cannot tell which services hosts would lose by leaving their groups: %v", err)
+	copies, err := services.AskVersions(ctx, env)
+	if err == nil && len(copies) > 0 {
+		err = unread
+	}
+	if err != nil {
+		e := *api.ErrorOf(err)
+		e.Message = "cannot tell which services hosts would lose by leaving their groups: " + e.Message
+		err = &e
 	}
 	losers := map[lostService][]string{}
 	for _, d := range departures {
@@ -71,7 +80,7 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 	if len(losers) > 0 {
 		env.Note("the files of such a service stay, except those that have values with a TTL")
 	}
-	return removed
+	return removed, err
 }
 
 // departures returns those of the hosts that stay members. If the agent cannot say which do, all count.

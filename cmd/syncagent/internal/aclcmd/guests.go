@@ -52,13 +52,13 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 	if p.now == nil {
 		return acl.Unsigned(text), nil
 	}
-	isCopy := madeFrom(text, p.now.Signed)
+	copied := madeFrom(text, p.now.Signed)
 	names := file.NameSet() // there may be thousands of invited hosts
 	plainNames := p.now.All.PlainNames()
 	var added, hints, removed []string
 	for _, id := range p.now.All.Identities {
 		plain, invited := plainNames[id.Key]
-		if invited && isCopy && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
+		if invited && copied && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
 			removed = append(removed, id.Alias)
 		}
 		if !invited || !names[plain] && !names[id.Alias] {
@@ -74,7 +74,7 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 		switch {
 		case !p.now.File.HasKey(id.Key):
 			added = append(added, lines...)
-		case !isCopy && p.now.Member(id.Key): // in a copy, somebody has removed the line on purpose
+		case !copied && p.now.Member(id.Key): // in a copy, somebody has removed the line on purpose
 			return nil, api.Errorf(api.CodePrecondition, "%s names %s and lacks its identity line, so that host would lose all rights", name, id.Alias).
 				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(lines, "\n"))
 		}
@@ -86,7 +86,7 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 	if len(added) > 0 {
 		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
 	}
-	if isCopy {
+	if copied {
 		return acl.KeepFormer(text, p.file())
 	}
 	text, err = p.keepRenewed(ctx, env, text)

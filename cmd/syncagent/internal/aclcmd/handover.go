@@ -81,7 +81,8 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 			return err
 		}
 	}
-	if err := signForSuccessor(ctx, env, admin, good, o.loss); err != nil {
+	closed, err := signForSuccessor(ctx, env, admin, good, o.loss)
+	if err != nil {
 		return err
 	}
 	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
@@ -93,6 +94,7 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	if len(published) > 0 {
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
 	}
+	reportClosed(env, closed, "a thief", "NEWKEY", false)
 	if removesKey {
 		warnOfOpenInvitations(ctx, env)
 	}
@@ -158,9 +160,10 @@ func lastGoodPolicy(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, fro
 	return good, admin.CheckBase(good)
 }
 
-// signForSuccessor puts the policy in force that carries the handover. It goes back to the good text, unless that is nil.
-func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, good *acl.Signed, loss lossOptions) error {
-	return applyAs(ctx, env, admin, guardLoss(env, loss), ofTextInForce(func(p *change) ([]byte, error) {
+// signForSuccessor puts the policy in force that carries the handover. If there is a good text, it goes back to that, and retires
+// and returns its open invitations: a thief may have them.
+func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, good *acl.Signed, loss lossOptions) (closed []acl.Invitation, err error) {
+	err = applyAs(ctx, env, admin, guardLoss(env, loss), ofTextInForce(func(p *change) ([]byte, error) {
 		p.handsOver = true
 		p.once = true // the admin has not seen a policy that came between, and it may be a thief's
 		if err := refuseHostKeys(p.now, admin.Admins); err != nil {
@@ -173,8 +176,14 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, g
 		if err != nil {
 			return nil, err
 		}
-		return p.startAfresh(ctx, env, good, log)
+		text, err := p.startAfresh(ctx, env, good, log)
+		if err != nil {
+			return nil, err
+		}
+		closed = openInvitations(good.File)
+		return p.closeInvitations(ctx, env, text, closed)
 	}))
+	return closed, err
 }
 
 // refuseHostKeys fails if a new admin key is the identity of a host. Whoever takes over that host would control the network.

@@ -55,7 +55,10 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 		if err != nil {
 			return nil, err
 		}
-		if isInvitation(p.now, key) {
+		if i, invites := p.now.File.Invitation(key); invites {
+			if !i.Until.After(until.Add(acl.InvitationGrace)) && !p.now.File.Reminds(i) {
+				return nil, nil // as after the revocation of one of its hosts
+			}
 			until = until.Add(acl.InvitationGrace)
 		}
 		if p.now.Member(key) && offlineKeys(ctx, env)(key) {

@@ -31,7 +31,7 @@ const allVersions = 3650 * 24 * time.Hour
 type revokeOptions struct {
 	adminKey        string
 	since, keepFile string
-	keepAll         bool
+	keepAll, drop   bool
 	yes, dryRun     bool
 }
 
@@ -40,134 +40,230 @@ func Revoke(env *cli.Env) *cobra.Command {
 	var o revokeOptions
 	cmd := &cobra.Command{
 		Use:   "revoke KEY|NAME",
-		Short: "Revoke a compromised key, and void or keep what it wrote",
-		Long: `Lock out a compromised key or invitation, permanently. Without --keep-all, everything it ever wrote
-becomes void, and files change on all hosts at once, regardless of waves, checks and probes.
-
-To bring a host back, remove its identity.key, let it join again, and admit the new key with its
-groups. It can keep the old name.`,
-		Example: `  # See what would be lost
-  syncagent acl revoke web3 --dry-run
-
-  # Lock out a leaked key, and change no file
+		Short: "Lock out a compromised key, and keep or void what it wrote",
+		Long: `Lock out a compromised key, permanently, and retire the invitations by which its host could return.
+Its values stay until you review or drop them: a terminal asks, and a script without a flag exits
+with 8. Revoking an invitation removes its hosts, and voids their values unless you add --keep-all.`,
+		Example: `  # Lock out a leaked key, and change no file
   syncagent acl revoke deploy --keep-all
 
   # Keep only the versions that you have reviewed
   syncagent acl revoke web3 --since 3650d > written
   $EDITOR written
-  syncagent acl revoke web3 --keep written`,
+  syncagent acl revoke web3 --keep written
+
+  # See what would be lost if all that it wrote became void
+  syncagent acl revoke web3 --drop --dry-run`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
 	cmd.Flags().StringVar(&o.keepFile, "keep", "", "keep the versions listed in `FILE`, one per line")
 	cmd.Flags().BoolVar(&o.keepAll, "keep-all", false, "keep what the key has written so far, so that its files stay")
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "void all that the key wrote, also if it is revoked already; files change on all hosts at once")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only list the hosts and values that would be lost")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	cmd.MarkFlagsMutuallyExclusive("since", "keep")
-	cmd.MarkFlagsMutuallyExclusive("since", "keep-all")
-	cmd.MarkFlagsMutuallyExclusive("keep", "keep-all")
+	cmd.MarkFlagsMutuallyExclusive("since", "keep", "keep-all", "drop")
 	return cmd
 }
 
-// revokedKey is what a key was before the command revoked it.
-type revokedKey struct {
-	key                record.PublicKey
-	already            bool // an earlier command has revoked it
-	client, invitation bool // at most one of them; neither is known of a key that is revoked already
+// revocation is one run of the command.
+type revocation struct {
+	revokeOptions
+	who      string
+	reviewed []acl.Keep // of --keep
+
+	// What the key was before the command revoked it. Of a key that is revoked already, neither client nor invitation is known.
+	key                         record.PublicKey
+	already, client, invitation bool
+
+	closed    []acl.Invitation // that the command retires
+	unchecked error            // see change
 }
 
 func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions) error {
-	who := args[0]
+	r := &revocation{revokeOptions: o, who: args[0]}
 	if o.since != "" {
 		env.IgnoredExcept("--since only lists", "since")
-		return listWritten(ctx, env, who, o.since)
+		return listWritten(ctx, env, r.who, o.since)
 	}
-	var keeps []acl.Keep
 	if o.keepFile != "" {
 		list, err := cli.ReadFile("list of versions", o.keepFile, maxKeepFile)
 		if err != nil {
 			return err
 		}
-		keeps, err = acl.ParseKeeps(list)
+		r.reviewed, err = acl.ParseKeeps(list)
 		if err != nil {
 			return cli.Usagef("%s: %v", o.keepFile, err).WithHint("`syncagent acl revoke KEY --since T` prints a list in this format")
 		}
 	}
-	var target revokedKey
-	var open []string // names of invitations
-	warn := func(p *change, key record.PublicKey) {
-		for _, i := range waysBack(ctx, env, p.now, key) {
-			if !slices.Contains(open, i.Name) { // the change may start again
-				open = append(open, i.Name)
-				warnOfWayBack(env, who, i, o.adminKey)
-			}
-		}
-	}
-	guard := guardLoss(env, lossOptions{yes: o.yes || o.dryRun, revokes: who, keepAll: o.keepAll})
-	err := editPolicy(ctx, env, o.adminKey, guard, func(p *change) ([]byte, error) {
-		p.confirms = true
-		p.dryRun = o.dryRun
-		revoked, err := revokedBefore(ctx, env, p.now, who)
-		switch {
-		case err != nil:
-			return nil, err
-		case revoked.IsZero():
-		case !keepsAll(p.now.File, keeps):
-			return nil, cli.Usagef("%s is revoked already", who).WithHint("to keep more of its versions, give its key: %s", revoked)
-		default:
-			warn(p, revoked)
-			target = revokedKey{key: revoked, already: true}
-			return nil, nil
-		}
-		text, key, err := textToEdit(p.now, who)
-		if err != nil {
-			return nil, err
-		}
-		if p.admins.Has(key) && p.now.File.AliasOf(key) == "" {
-			return nil, cli.Usagef("%s is an admin key, which no policy can revoke", key).
-				WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
-		}
-		if err := checkOwnInvitation(ctx, env, p.now, key); err != nil {
-			return nil, err
-		}
-		warn(p, key)
-		p.reviewed = keeps
-		target = revokedKey{key: key, already: revokes(p.now.All, key), invitation: isInvitation(p.now, key)}
-		target.client = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !target.invitation
-		return revokeText(ctx, env, p, text, key, keeps)
-	})
-	if err != nil || o.dryRun {
+	admin, err := hostcmd.LoadAdmin(ctx, env, o.adminKey)
+	if err != nil {
 		return err
 	}
-	if err := confirmRevoked(ctx, env, who); err != nil {
+	if err := r.lockOut(ctx, env, admin); err != nil || o.dryRun {
 		return err
 	}
-	if len(open) > 0 {
-		env.Note("%s is revoked; first replace the invitation (%s), and then replace all secrets that it could read", who, strings.Join(open, ", "))
-	} else {
-		env.Note("%s is revoked; replace all secrets that it could read", who)
-	}
-	if target.client {
+	env.Note("%s is revoked; replace all secrets that it could read", r.who)
+	if r.client {
 		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
 	}
-	if o.keepAll && target.already {
-		authors, err := revokedWith(ctx, env, target.key)
+	switch {
+	case r.keepAll:
+		return r.adviseReview(ctx, env)
+	case r.undecided():
+		return r.decide(ctx, env, admin)
+	}
+	return nil
+}
+
+// undecided reports whether the values stay because the admin has not said what becomes of them.
+func (r *revocation) undecided() bool {
+	return !r.keepAll && !r.drop && r.keepFile == "" && !r.invitation
+}
+
+// lockOut puts the revocation in force, and waits for another member to confirm it.
+func (r *revocation) lockOut(ctx context.Context, env *cli.Env, admin *hostcmd.Admin) error {
+	guard := func(ctx context.Context, p *change) error {
+		o := lossOptions{revokes: r.who, keepAll: r.keepAll || r.undecided(), yes: r.yes || r.dryRun || r.undecided()}
+		err := guardLoss(env, o)(ctx, p)
+		r.unchecked = p.unchecked
+		return err
+	}
+	err := applyAs(ctx, env, admin, guard, ofTextInForce(func(p *change) ([]byte, error) { return r.edit(ctx, env, p) }))
+	if err != nil {
+		return err
+	}
+	reportClosed(env, r.closed, r.who, r.adminKey, r.dryRun)
+	if r.dryRun {
+		if r.undecided() {
+			env.Hint("with --drop, this lists what would be lost if its values became void; --keep FILE keeps only some")
+		}
+		return nil
+	}
+	if err := confirmRevoked(ctx, env, r.who); err != nil {
+		return err
+	}
+	if r.unchecked != nil {
+		return api.Errorf("partly", "%s is revoked, but `keep` lines may still keep its values: %v", r.who, r.unchecked).
+			WithHint("repeat this with --drop or --keep, on a host that may read everything")
+	}
+	return nil
+}
+
+// edit returns the text that revokes the key, or nil if there is nothing to do.
+func (r *revocation) edit(ctx context.Context, env *cli.Env, p *change) (_ []byte, err error) {
+	p.confirms, p.dryRun, p.reviewed = true, r.dryRun, r.reviewed
+	text, err := r.findTarget(ctx, env, p)
+	if err != nil {
+		return nil, err
+	}
+	p.distrusted, err = r.distrusted(ctx, env, p.now)
+	if err != nil {
+		return nil, err
+	}
+	revoking, err := revokeText(ctx, env, p, text, r.key, r.reviewed)
+	if err != nil {
+		return nil, err
+	}
+	if revoking != nil {
+		text = revoking
+	}
+	r.closed = waysBack(ctx, env, p.now, r.key)
+	text, err = p.closeInvitations(ctx, env, text, r.closed)
+	if err != nil || len(p.distrusted) == 0 {
+		return unlessInForce(p.now, text), err
+	}
+	p.mayRepeat = true // only the agent knows whether there is anything to drop
+	return text, nil
+}
+
+// findTarget finds out which key the admin means, and returns the text to edit for it.
+func (r *revocation) findTarget(ctx context.Context, env *cli.Env, p *change) (text []byte, err error) {
+	now := p.now
+	r.key, err = revokedBefore(ctx, env, now, r.who)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.key.IsZero():
+	case !keepsAll(now.File, r.reviewed):
+		return nil, cli.Usagef("%s is revoked already", r.who).WithHint("to keep more of its versions, give its key: %s", r.key)
+	default:
+		r.already, r.client, r.invitation = true, false, false
+		return now.Text, nil
+	}
+	text, r.key, err = textToEdit(now, r.who)
+	if err != nil {
+		return nil, err
+	}
+	named := now.File.AliasOf(r.key) != ""
+	if p.admins.Has(r.key) && !named {
+		return nil, cli.Usagef("%s is an admin key, which no policy can revoke", r.key).
+			WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
+	}
+	r.already, r.invitation = revokes(now.All, r.key), isInvitation(now, r.key)
+	r.client = named && !now.Member(r.key) && !r.invitation
+	return text, checkOwnInvitation(ctx, env, now, r.key)
+}
+
+// distrusted returns the keys that are revoked already, and whose kept versions the command voids unless they are reviewed. A review
+// ends what was kept without one, and adds to an earlier review.
+func (r *revocation) distrusted(ctx context.Context, env *cli.Env, now *cli.Policy) ([]record.PublicKey, error) {
+	switch {
+	case r.already && r.drop:
+		hosts, err := revokedWith(ctx, env, r.key)
+		return append(hosts, r.key), err
+	case r.already && r.keepFile != "" && now.File.Kept(r.key):
+		return []record.PublicKey{r.key}, nil
+	}
+	return nil, nil
+}
+
+const mayBeForged = "an intruder may have written some of the kept values and deletes, under any date"
+
+// adviseReview ends a revocation with --keep-all.
+func (r *revocation) adviseReview(ctx context.Context, env *cli.Env) error {
+	if r.already {
+		authors, err := revokedWith(ctx, env, r.key)
 		if err != nil {
 			return err
 		}
-		target.invitation = len(authors) > 0
-		if !target.invitation {
-			authors = append(authors, target.key)
+		r.invitation = len(authors) > 0
+		if !r.invitation {
+			authors = append(authors, r.key)
 		}
-		if err := checkKeptBefore(ctx, env, who, authors); err != nil {
+		if err := checkKeptBefore(ctx, env, r.who, authors); err != nil {
 			return err
 		}
 	}
-	if o.keepAll {
-		adviseReview(env, target.key, target.invitation)
-	}
+	env.Warn(mayBeForged)
+	env.Hint("%s", reviewHint(r.key, r.invitation))
 	return nil
+}
+
+// decide asks whether the values of the key stay, now that it is locked out. Without an answer they do, and the command fails.
+func (r *revocation) decide(ctx context.Context, env *cli.Env, admin *hostcmd.Admin) error {
+	hint := reviewHint(r.key, false) + "\nor accept them all with --keep-all"
+	e, err := keptValues(ctx, env, r.key)
+	if err != nil {
+		return api.Errorf("partly", "%s is revoked, and the values that it may have written stay in force: %v", r.who, err).WithHint("%s", hint)
+	}
+	staying := slices.Concat(e.lost.lines("%s", "value"), e.undeleted.lines("%s", "delete"))
+	if len(staying) == 0 {
+		return nil
+	}
+	outcome := cli.Listed(r.who+" is revoked, but what it wrote stays in force", staying)
+	if r.yes || !env.Stdin.IsTerminal() {
+		return api.Errorf("partly", "%s", outcome).WithHint("%s\n%s", mayBeForged, hint)
+	}
+	env.Warn("%s", outcome)
+	env.Hint("%s\n%s", mayBeForged, reviewHint(r.key, false))
+	if env.Confirm(false, "void them now, which changes files on all hosts at once") != nil {
+		env.Note("they stay")
+		return ctx.Err()
+	}
+	r.who, r.drop, r.yes = r.key.String(), true, true
+	return r.lockOut(ctx, env, admin)
 }
 
 // keepsAll reports whether a text keeps these versions, by their own lines or with their writes.
@@ -317,7 +413,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 		env.Hint("review them on %s", fullReader(now))
 	}
 	if time.Since(after) < allVersions {
-		env.Warn("a revocation also voids older versions, which this list lacks; --since 3650d lists them too")
+		env.Warn("--keep FILE also voids older versions, which this list lacks; --since 3650d lists them too")
 	}
 	switch {
 	case !revokes(now.All, key):

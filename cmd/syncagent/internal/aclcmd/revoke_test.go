@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/crdtstore/record"
 )
@@ -19,5 +20,14 @@ func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {
 	revoking, err := revokeText(t.Context(), &k.env, &k.change, text, record.PublicKey{10}, nil)
 	if err != nil || revoking == nil || !strings.Contains(k.said.String(), "warning: cannot tell") {
 		t.Errorf("got %v and %q, want the revocation and a warning", err, &k.said)
+	}
+}
+
+func TestRevocationThatCannotKeepTheValuesNamesDrop(t *testing.T) {
+	k := newKeeping(t, 0, 0)
+	k.env.Socket = clitest.Serve(t, http.NotFoundHandler())
+	err := guardLoss(&k.env, lossOptions{revokes: "ci", keepAll: true})(t.Context(), &k.change)
+	if e := api.ErrorOf(err); e == nil || !strings.Contains(e.Message, "nothing is revoked") || !strings.Contains(e.Hint, "--drop") {
+		t.Errorf("got %v, want a refusal that names --drop", err)
 	}
 }

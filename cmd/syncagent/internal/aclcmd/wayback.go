@@ -13,65 +13,104 @@ import (
 )
 
 // waysBack returns the open invitations by which the host with a key could join again with a new one. Nobody knows which files a host
-// has, so these are the invitations to its groups, and the permanent ones, which all hosts share.
+// has, so these are the invitations to the groups that it has or had, and the permanent ones, which all hosts share.
 func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.PublicKey) []acl.Invitation {
-	open := openInvitations(p)
-	if len(open) == 0 || isInvitation(p, key) {
+	open := openInvitations(p.All)
+	if len(open) == 0 {
 		return nil
 	}
-	if alias := p.All.AliasOf(key); alias != "" {
-		return slices.DeleteFunc(open, func(i acl.Invitation) bool {
-			shared := i.Permanent && p.Member(key)
-			return !inGroup(p.All, i.Group, alias) && !shared
-		})
-	}
-	log, _ := askLog(ctx, env) // without it, all invitations are named
+	texts := []*acl.File{p.All} // the newest first
+	log, _ := askLog(ctx, env)  // without it, only the text in force tells
 	for _, t := range log {
-		if _, invites := t.File.Invitation(key); invites {
-			return nil
-		}
-		if !t.untrusted && revokes(t.File, key) { // it never got those that were made since
-			open = slices.DeleteFunc(open, func(i acl.Invitation) bool { return !t.File.HasKey(i.Key) })
+		if !t.untrusted {
+			texts = append(texts, t.File)
 		}
 	}
-	last := slices.IndexFunc(log, func(t loggedText) bool { return !t.untrusted && t.File.AliasOf(key) != "" })
-	if last < 0 {
+	if slices.ContainsFunc(texts, func(f *acl.File) bool { _, invites := f.Invitation(key); return invites }) {
+		return nil
+	}
+	texts = slices.DeleteFunc(texts, func(f *acl.File) bool { return revokes(f, key) })
+	if len(texts) == 0 { // it was revoked long ago, and the invitations may have been renewed since
+		return nil
+	}
+	open = slices.DeleteFunc(open, func(i acl.Invitation) bool { return !texts[0].HasKey(i.Key) }) // made since its revocation
+	texts = slices.DeleteFunc(texts, func(f *acl.File) bool { return f.AliasOf(key) == "" })
+	switch {
+	case len(texts) == 0: // it may have come by any of them
 		return open
+	case !slices.ContainsFunc(texts, func(f *acl.File) bool { return isHost(f, f.AliasOf(key)) }):
+		return nil
 	}
-	named := log[last].File
-	if then := acl.CompileFile(p.Network, named); then.Live(key) && !then.Member(key) { // a client, such as a job
-		return slices.DeleteFunc(open, func(i acl.Invitation) bool { return !inGroup(named, i.Group, named.AliasOf(key)) })
-	}
-	return open
+	return slices.DeleteFunc(open, func(i acl.Invitation) bool {
+		return !i.Permanent && !slices.ContainsFunc(texts, func(f *acl.File) bool { return inGroup(f, i.Group, f.AliasOf(key)) })
+	})
+}
+
+// isHost reports whether a `peer` rule covers an identity, even if that is retired. Any other identity is a job or a person.
+func isHost(f *acl.File, alias string) bool {
+	return slices.ContainsFunc(f.Rules, func(r acl.Rule) bool {
+		return r.Op == acl.Peer && (r.Subject == "*" || r.Subject == alias || inGroup(f, r.Subject, alias))
+	})
 }
 
 func inGroup(f *acl.File, group, alias string) bool {
 	return slices.ContainsFunc(f.Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, alias) })
 }
 
-func openInvitations(p *cli.Policy) []acl.Invitation {
-	return slices.DeleteFunc(p.All.Invitations(), func(i acl.Invitation) bool { return time.Now().After(i.Until) || revokes(p.All, i.Key) })
+func openInvitations(f *acl.File) []acl.Invitation {
+	return slices.DeleteFunc(f.Invitations(), func(i acl.Invitation) bool { return time.Now().After(i.Until) || revokes(f, i.Key) })
 }
 
 func revokes(f *acl.File, key record.PublicKey) bool {
 	return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
 }
 
-// warnOfWayBack prints the commands that replace an invitation.
-func warnOfWayBack(env *cli.Env, who string, i acl.Invitation, adminKey string) {
-	env.Warn("with the invitation %s, %s can join again under a new key until %s, and read what %s may read",
-		i.Name, who, i.Until.Format(time.DateOnly), i.Group)
-	env.Hint("if it had that invitation, replace the invitation before any secret:\n%s", stepsToReplace(i, adminKey))
+// closeInvitations returns a text in which invitations have ended. They get their grace only if a member needs it, because its
+// admission is dated ahead.
+func (p *change) closeInvitations(ctx context.Context, env *cli.Env, text []byte, open []acl.Invitation) (closed []byte, err error) {
+	if len(open) == 0 {
+		return text, nil
+	}
+	now := time.Now().Truncate(time.Second) // the text has whole seconds
+	for _, grace := range []time.Duration{0, time.Second, time.Second + acl.InvitationGrace} {
+		closed = text
+		for _, i := range open {
+			if !i.Until.After(now.Add(grace)) {
+				continue
+			}
+			closed, err = acl.Retire(closed, i.Key, now.Add(grace))
+			if err != nil {
+				return nil, err
+			}
+		}
+		expels, err := p.keepsMore(ctx, env, text, closed)
+		if err == nil && !expels { // a revocation must not fail for that question
+			break
+		}
+	}
+	return closed, nil
 }
 
-// warnOfOpenInvitations is warnOfWayBack for the owners of replaced admin keys, who have made the invitations.
+// reportClosed says which invitations a command has retired, and how to renew them.
+func reportClosed(env *cli.Env, closed []acl.Invitation, who, adminKey string, dryRun bool) {
+	verb := "is"
+	if dryRun {
+		verb = "would be"
+	}
+	for _, i := range closed {
+		env.Warn("the invitation %s %s retired, because %s could join again with it: its hosts stay, and new ones are refused", i.Name, verb, who)
+		env.Hint("to renew it:\n%s", stepsToRenew(i, adminKey))
+	}
+}
+
+// warnOfOpenInvitations names the invitations that the owners of replaced admin keys have made.
 func warnOfOpenInvitations(ctx context.Context, env *cli.Env) {
 	now, err := env.Policy(ctx)
 	if err != nil {
 		env.Warn("cannot tell whether invitations stay open, which `syncagent acl invite` lists: %v", err)
 		return
 	}
-	for _, i := range openInvitations(now) {
+	for _, i := range openInvitations(now.All) {
 		if i.Ended(time.Now()) {
 			continue
 		}
@@ -81,19 +120,28 @@ func warnOfOpenInvitations(ctx context.Context, env *cli.Env) {
 	}
 }
 
-// stepsToReplace returns the commands that replace an invitation, as lines of a hint.
-func stepsToReplace(i acl.Invitation, adminKey string) string {
-	withKey := ""
-	if adminKey != "" {
-		withKey = " --admin-key " + shell.Quote(adminKey)
-	}
-	// Hosts that have come and gone cannot get a new invitation, and a revocation would void what they wrote.
+// stepsToRenew returns the commands that renew an invitation, as lines of a hint.
+func stepsToRenew(i acl.Invitation, adminKey string) string {
 	spread := "give it to new hosts in place of the old one"
-	end := "syncagent acl retire " + shell.Quote(i.Name)
 	if i.Permanent {
-		spread = "put it in place of the old one on every other host, and restart the agents: see docs/joining.md\n" +
+		spread = "put it in place of the old one in the shared file and on every other host, and restart the agents: see docs/joining.md\n" +
 			"  # on hosts that follow a services file, also run `syncagent services enable` again"
+	}
+	return fmt.Sprintf("  %s%s > invitation\n  # %s", i.RenewCommand(), adminKeyFlag(adminKey), spread)
+}
+
+// stepsToReplace is stepsToRenew for an invitation that is still open.
+func stepsToReplace(i acl.Invitation, adminKey string) string {
+	end := "syncagent acl retire " + shell.Quote(i.Name) // hosts that have come and gone cannot get a new invitation, and a revocation would void what they wrote
+	if i.Permanent {
 		end = "syncagent acl revoke " + shell.Quote(i.Name)
 	}
-	return fmt.Sprintf("  %s%s > invitation\n  # %s\n  %s%s", i.RenewCommand(), withKey, spread, end, withKey)
+	return fmt.Sprintf("%s\n  %s%s", stepsToRenew(i, adminKey), end, adminKeyFlag(adminKey))
+}
+
+func adminKeyFlag(file string) string {
+	if file == "" {
+		return ""
+	}
+	return " --admin-key " + shell.Quote(file)
 }

@@ -29,6 +29,7 @@ func (env *Env) Confirm(yes bool, question string) error {
 }
 
 // WarnAndAsk prints warnings and a hint about a likely mistake. On a terminal it then asks for confirmation; in a script it continues.
+// So it is not for a loss that the command line has not asked for: that needs Confirm, or a refusal.
 func (env *Env) WarnAndAsk(yes bool, warnings []string, hint, question string) error {
 	for _, w := range warnings {
 		env.Warn("%s", w)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/inforce"
 )
@@ -25,6 +26,16 @@ func (env *Env) AskPolicy(ctx context.Context, request *apiv1.ShowRequest) (*Pol
 // ShowPolicy is the inforce.Show of the agent.
 func (env *Env) ShowPolicy(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
 	return Ask(ctx, env, env.Agent().Policy.Show, r)
+}
+
+// NeedsRead adds the missing rule to the error of a preview that may not read what it compares. Any other error stays as it is.
+func NeedsRead(err error, prefix string) error {
+	if api.CodeOf(err) != api.CodeDenied {
+		return err
+	}
+	e := api.ErrorOf(err)
+	rule := fmt.Sprintf("a preview needs the rule `NAME %s read`, for the caller and for the host of its agent", prefix)
+	return e.WithHint("%s", strings.TrimSpace(rule+"\n"+e.Hint))
 }
 
 // maxListed bounds the lines that one warning lists.

@@ -124,6 +124,9 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix, o.format))) // an input that was interrupted is not invalid
 	}
 	err = i.Finish(copied)
+	if o.DryRun || o.Diff {
+		err = cli.NeedsRead(err, prefix)
+	}
 	if copied != nil {
 		return err
 	}

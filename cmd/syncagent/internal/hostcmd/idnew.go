@@ -17,6 +17,9 @@ import (
 	"syncagent/crdtstore/record"
 )
 
+// IDNewMark ends the line that `id new` prints. By it, `acl admit` knows that the key need not be a host's.
+const IDNewMark = "# from id new"
+
 type idNewOptions struct{ out string }
 
 // IDNew returns the command `syncagent id new`.
@@ -55,7 +58,7 @@ func runIDNew(_ context.Context, env *cli.Env, args []string, o idNewOptions) er
 		if name == "" {
 			fmt.Fprintln(env.Stdout, id.Key)
 		} else {
-			fmt.Fprintln(env.Stdout, id)
+			fmt.Fprintln(env.Stdout, id, IDNewMark)
 		}
 	})
 	return nil

@@ -69,7 +69,7 @@ func (l *life) writeTo(h *host, path string) {
 		w.value = ""
 		l.t.Log(h.run("rm", path, h.socket()).line)
 	} else {
-		l.t.Log(h.run("put", path, w.value, h.socket()).line)
+		l.t.Log(h.run("put", path, w.value, "--mode", "default", h.socket()).line) // the version before it may be lost, and its mode with it
 	}
 	l.wrote(path, w)
 }
@@ -272,9 +272,18 @@ func (l *life) revoke() bool {
 
 func (l *life) revokeAt(at, h *host) {
 	l.t.Log("revoke", h.name)
-	l.sign(at, "acl", "revoke", h.key)
+	l.noteRetired(l.sign(at, "acl", "revoke", h.key, "--drop").stderr)
 	l.putOut(h)
 	h.revoked = true
+}
+
+// noteRetired ends the invitations that a command says it has retired.
+func (l *life) noteRetired(printed string) {
+	for _, i := range l.invitations {
+		if strings.Contains(printed, "the invitation "+i.name+" is retired") {
+			i.ended, i.toRenew = true, true
+		}
+	}
 }
 
 // endInvitation retires an invitation, or revokes it with its hosts.
@@ -362,6 +371,7 @@ func (l *life) toNewKeys(at *host, flags ...string) (files, ids []string) {
 	r := at.run(append([]string{"acl", "handover", first, secondID, "--admin-key", l.admins[0], "--admin-key", l.admins[1]}, flags...)...)
 	l.t.Log(r)
 	l.heard(r.stderr)
+	l.noteRetired(r.stderr)
 	return []string{first, second}, []string{firstID, secondID}
 }
 

@@ -177,7 +177,7 @@ var table = []row{
 		inEnd: sees("depot", "acl show", prints("identity $CLIENT"))},
 	{of: "acl retire", line: "acl retire $CLIENT -y --admin-key $ADMIN", promise: "the key is out on all hosts, and its values stay", client: true, remote: true,
 		inEnd: clientIsOut},
-	{of: "acl revoke", line: "acl revoke $CLIENT -y --admin-key $ADMIN", promise: "another host knows, and all hosts void the values of the key", client: true, remote: true,
+	{of: "acl revoke", line: "acl revoke $CLIENT --drop -y --admin-key $ADMIN", promise: "another host knows, and all hosts void the values of the key", client: true, remote: true,
 		effect: values{"sec/signed": ""}, atOnce: all(policyHasLeft, namesWhoLacksPolicy)},
 	{of: "acl invite", line: "acl invite @clients --admin-key $ADMIN", promise: "all hosts know the invitation", inEnd: sees("depot", "acl invite", prints("@clients"))},
 	{of: "acl handover", line: "acl handover $ADMIN $D/new.key --admin-key $ADMIN --admin-key $D/new.key", promise: "all hosts trust the new key",

@@ -36,6 +36,7 @@ func (h *host) live() bool   { return !h.out && h.running() }
 type invitation struct {
 	name, file, group string
 	ended, revoked    bool
+	toRenew           bool // a command has retired it, and has said how to renew it
 }
 
 // write is a put, or a delete if it has no value. No two puts have the same value.

@@ -183,7 +183,7 @@ func (c *company) startBeforeNetwork(h *host) {
 	c.network.Set(nil, 0)
 }
 
-func TestDroppedVersionStaysInFilesUntilItsAuthorIsRevoked(t *testing.T) {
+func TestDroppedVersionStaysInFilesUntilItsAuthorIsDistrusted(t *testing.T) {
 	testslow.Mark(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompany(t)
@@ -203,13 +203,32 @@ func TestDroppedVersionStaysInFilesUntilItsAuthorIsRevoked(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(web.dir, "out")))
 		c.switchOn(web)
 
-		c.acl("revoke", job.name)
+		// No keep line names the version, as if the admin's host had compacted it.
+		c.unnoticed(func() { c.acl("revoke", job.name) })
+
+		c.acl("revoke", job.name, "--drop")
 		time.Sleep(time.Minute)
 		for _, h := range c.hosts {
 			if got := h.mirrored() + h.read("rendered/text"); got != "b0.c0.b0.c0." {
 				t.Errorf("after the revocation, %s has %q", h.name, got)
 			}
 		}
+	})
+}
+
+func TestDroppedVersionStaysInFilesIfItsAuthorOnlyLosesItsName(t *testing.T) {
+	testslow.Mark(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompany(t)
+		job := c.hire("job", "NAME /app rw")
+		c.deploy(c.depot, c.last().with(values{"a": "a1."}), "--key", job.file)
+		c.settle()
+		c.deploy(c.depot, c.last().with(values{"a": "bad."}))
+		c.settle()
+		c.unnoticed(func() {
+			c.edit("^"+job.name+" /app rw", "", "--drop")
+			c.edit("^identity "+job.name+" .*", "", "--keep")
+		})
 	})
 }
 

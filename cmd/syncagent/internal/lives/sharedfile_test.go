@@ -22,8 +22,19 @@ func (l *life) foundByFile(first *host, secondAdmin string) string {
 	return filepath.Join(dir, "admin.key")
 }
 
-// sharedFileAdmits reports whether a host can join with the shared file.
-func (l *life) sharedFileAdmits() bool { return l.shared != nil && !l.shared.ended }
+// sharedFileAdmits reports whether a host can join with the shared file. It first renews the invitation if a command has asked for that.
+func (l *life) sharedFileAdmits() bool {
+	if l.shared != nil && l.shared.toRenew {
+		r := l.sign(l.anyLive(), "acl", "invite", core, "--permanent", "--until", "3650d", "-o", "json")
+		made := decode[struct{ Name, Invitation string }](l.t, r)[1] // after the policy
+		text, err := os.ReadFile(l.shared.file)
+		must(l.t, err)
+		l.shared = &invitation{name: made.Name, file: l.newFile(invitationLine.ReplaceAllString(string(text), "invitation: "+made.Invitation)), group: core}
+		l.invitations = append(l.invitations, l.shared)
+		l.quiet()
+	}
+	return l.shared != nil && !l.shared.ended
+}
 
 // install starts a new host with the shared file. It adds only what the machines of one process cannot share.
 func (l *life) install(h, bootstrap *host) {
@@ -43,6 +54,7 @@ func (l *life) install(h, bootstrap *host) {
 
 var (
 	bootstrapLines = regexp.MustCompile(`(?m)^bootstrap:\n.*$`)
+	invitationLine = regexp.MustCompile(`(?m)^invitation:.*$`)
 	tcpAddress     = regexp.MustCompile(`^/ip4/(.*)/tcp/(.*)$`)
 )
 

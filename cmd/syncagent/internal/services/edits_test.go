@@ -431,6 +431,27 @@ func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
 	}
 }
 
+func TestRefusedFileIsTriedAgainAndRepairedByAnyCopy(t *testing.T) {
+	testslow.Mark(t)
+	f := newFleet(t)
+	apply := func(text string, wantCode int, want string) {
+		t.Helper()
+		code, out := f.hosts[0].run(text, "services", "apply", "-", "--wait", "all", "--timeout", "2m")
+		if code != wantCode || !strings.Contains(out, want) {
+			t.Fatalf("got exit code %d, want %d and %q: %s", code, wantCode, want, out)
+		}
+	}
+	apply(`"@blue": {mirrors: [{name: app, prefix: /p0, dir: '`+f.top+`/{self}/srv/app', on_change: 'exit 0'}]}`, cli.ExitOK, "published")
+	good := f.do("services", "show")
+	apply(good, cli.ExitOK, "nothing to publish")
+
+	bad := strings.Replace(good, "exit 0", "exit 1", 1)
+	apply(bad, cli.ExitReplicas, "published")
+	apply(bad, cli.ExitReplicas, "published")
+	apply(strings.Replace(good, "exit 0", "true", 1), cli.ExitOK, "published")
+	apply(good, cli.ExitPrecondition, "change mirror app")
+}
+
 func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
 	testslow.Mark(t)
 	f := newFleet(t)

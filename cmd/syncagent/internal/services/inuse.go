@@ -9,6 +9,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
@@ -43,6 +44,28 @@ func ReadOutlines(ctx context.Context, env *cli.Env) (all Outlines, unread error
 		}
 	}
 	return all, unread
+}
+
+// AskVersions returns the versions of all copies, by path. It fails if the agent cannot tell them.
+func AskVersions(ctx context.Context, env *cli.Env) (map[string]string, error) {
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(api.ServicesPrefix, gaps) }
+	versions := map[string]string{}
+	request := &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL}
+	_, err := env.Agent().CheckedEntries(ctx, request, complete, func(e *apiv1.Entry) error {
+		versions[e.GetPath()] = e.GetVersion()
+		return nil
+	})
+	if api.CodeOf(err) != api.CodeDenied {
+		return versions, err
+	}
+	// A host that may not read the copies still knows whether there are any. The first file brings the rule that it lacks.
+	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: "/", Check: apiv1.Check_CHECK_ALL, CheckOnly: []string{api.ServicesPrefix}})
+	if gaps != nil && complete(gaps) == nil {
+		return versions, nil
+	}
+	return nil, api.ErrorOf(err).WithHint("add the rule `NAME %s rw` with `syncagent acl edit`; for a preview, `read` is enough", api.ServicesPrefix)
 }
 
 // Lost returns the services of the group that a host leaves, except those that it has from its next groups.

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/hostcmd"
@@ -47,7 +46,7 @@ func runEdit(ctx context.Context, env *cli.Env, _ []string, o applyOptions) erro
 	if err != nil {
 		return err
 	}
-	d, err := editor.OpenApplied(env, "the services file", "services.yaml", opened.Text, "syncagent services apply")
+	d, err := editor.OpenApplied(env, "the services file", "services.yaml", opened.forEditor(), "syncagent services apply")
 	if err != nil {
 		return err
 	}
@@ -76,7 +75,7 @@ type openedFile struct {
 
 // openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
 func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
-	f.versions, err = askVersions(ctx, env) // before the text, so that a file published in between counts as a conflict
+	f.versions, err = services.AskVersions(ctx, env) // before the text, so that a file published in between counts as a conflict
 	if err != nil {
 		return f, err
 	}
@@ -99,26 +98,12 @@ func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
 	return f, nil
 }
 
-// askVersions returns the versions of all copies, by path. It fails if the agent cannot tell them.
-func askVersions(ctx context.Context, env *cli.Env) (map[string]string, error) {
-	ctx, cancel := env.WithShortTimeout(ctx)
-	defer cancel()
-	complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(api.ServicesPrefix, gaps) }
-	versions := map[string]string{}
-	request := &apiv1.ListRequest{Prefix: api.ServicesPrefix, Check: apiv1.Check_CHECK_ALL}
-	_, err := env.Agent().CheckedEntries(ctx, request, complete, func(e *apiv1.Entry) error {
-		versions[e.GetPath()] = e.GetVersion()
+// forEditor returns the text to edit. It has the comments of `services show`, because the user may be left with a file to apply later.
+func (f *openedFile) forEditor() []byte {
+	if len(f.Text) == 0 {
 		return nil
-	})
-	if api.CodeOf(err) != api.CodeDenied {
-		return versions, err
 	}
-	// A host that may not read the copies still knows whether there are any. The first file brings the rule that it lacks.
-	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: "/", Check: apiv1.Check_CHECK_ALL, CheckOnly: []string{api.ServicesPrefix}})
-	if gaps != nil && complete(gaps) == nil {
-		return versions, nil
-	}
-	return nil, api.ErrorOf(err).WithHint("to edit the services file here, add the rule `NAME %s rw` with `syncagent acl edit`", api.ServicesPrefix)
+	return copyOf(&f.Signed)
 }
 
 // expectedBy makes w wait for the file as it was opened.
@@ -138,14 +123,15 @@ func (f *openedFile) expectedBy(w *writer.Writer) delivery {
 
 // saveDraft publishes an edited file in place of the copies with these versions.
 func saveDraft(ctx context.Context, env *cli.Env, o applyOptions, d *editor.Draft, opened map[string]string) (sent delivery, err error) {
-	now, err := askVersions(ctx, env)
+	now, err := services.AskVersions(ctx, env)
 	if err != nil {
 		return sent, err
 	}
 	if !maps.Equal(now, opened) {
 		return sent, d.Outdated()
 	}
-	r, err := prepare(ctx, env, d.File, o.dryRun)
+	o.overwrite = true // the user has seen the file in force, and may have deleted the comments that prove it
+	r, err := prepare(ctx, env, d.File, o)
 	if err != nil {
 		return sent, err
 	}
@@ -154,6 +140,7 @@ func saveDraft(ctx context.Context, env *cli.Env, o applyOptions, d *editor.Draf
 		return sent, nil
 	}
 	r.replaces = opened // the plan takes time, in which somebody may publish
+	r.edition = r.serial
 	sent, err = publish(ctx, env, o, r)
 	if api.CodeOf(err) == api.CodePrecondition {
 		return sent, d.Outdated()

@@ -2,21 +2,26 @@ package servicescmd
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
 )
 
 // release is a checked file on its way to the hosts.
 type release struct {
 	text     []byte
 	serial   uint64
+	edition  uint64
+	same     *services.Signed  // the file in force, if it has this text and the hosts have no use for it once more
 	groups   []string          // that get a copy
 	rules    []string          // that the policy needs first
 	replaces map[string]string // the versions that the copies must still have, by path; nil: it replaces any file
@@ -30,7 +35,7 @@ func (o applyOptions) writer(ctx context.Context, env *cli.Env) (*writer.Writer,
 	return writer.New(ctx, env, options)
 }
 
-// publish signs and writes a file. It fails with CodePrecondition if the copies are not those that the release replaces.
+// publish signs and writes a file, unless that would bring nothing new. It fails with CodePrecondition if the copies are not those that the release replaces.
 func publish(ctx context.Context, env *cli.Env, o applyOptions, r *release) (sent delivery, err error) {
 	admin, err := hostcmd.LoadAdmin(ctx, env, o.adminKey)
 	if err != nil {
@@ -47,7 +52,13 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r *release) (sen
 	if err := aclcmd.AddRules(ctx, env, o.adminKey, r.rules); err != nil {
 		return sent, err
 	}
-	signed := services.Sign(r.text, admin.ID, r.serial, admin.Key)
+	if r.same != nil && r.same.Admin == record.KeyOf(admin.Key) && r.replaces != nil {
+		opened := openedFile{Signed: *r.same, groups: r.groups, versions: r.replaces}
+		sent = opened.expectedBy(w)
+		showPublished(env, sent, r.groups, "the services file is unchanged: nothing to publish")
+		return sent, nil
+	}
+	signed := services.Sign(edition.Set(r.text, r.edition, r.serial), admin.ID, r.serial, admin.Key)
 	value := signed.Encode()
 	var ops []*apiv1.Op
 	var paths []string
@@ -67,8 +78,12 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r *release) (sen
 	if err != nil {
 		return sent, err
 	}
-	env.Show(map[string]any{"serial": r.serial, "version": written.GetVersion(), "groups": r.groups}, func() {
-		env.Note("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial)
-	})
-	return delivery{w, signed, paths, written.GetVersion()}, nil
+	sent = delivery{w, signed, paths, written.GetVersion()}
+	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial))
+	return sent, nil
+}
+
+// showPublished prints the result of the command.
+func showPublished(env *cli.Env, d delivery, groups []string, note string) {
+	env.Show(map[string]any{"serial": d.file.Serial, "version": d.version, "groups": groups}, func() { env.Note("%s", note) })
 }

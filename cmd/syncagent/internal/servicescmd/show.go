@@ -18,7 +18,8 @@ func Show(env *cli.Env) *cobra.Command {
 		Use:   "show",
 		Short: "Print the services of all groups",
 		Long: `Print the file that "syncagent services apply" published last. A value that no admin has signed is
-never printed. "syncagent hosts /syncagent/services" shows which hosts run the file.`,
+never printed. Two comments at the end tell "services apply" which changes this copy has seen.
+"syncagent hosts /syncagent/services" shows which hosts run the file.`,
 		Example:     `  syncagent services show > services.yaml`,
 		Annotations: cli.Manual("services.md"),
 		RunE:        cli.Run(env, runShow),
@@ -38,7 +39,8 @@ func runShow(ctx context.Context, env *cli.Env, _ []string) error {
 	if s == nil {
 		return api.Errorf(api.CodeNotFound, "there are no services of groups that this host may read").WithHint("`syncagent services apply FILE` publishes them")
 	}
-	env.Show(map[string]any{"text": string(s.Text), "serial": s.Serial, "admin": s.Admin.String()}, func() { fmt.Fprintf(env.Stdout, "%s", s.Text) })
+	text := copyOf(s)
+	env.Show(map[string]any{"text": string(text), "serial": s.Serial, "admin": s.Admin.String()}, func() { fmt.Fprintf(env.Stdout, "%s", text) })
 	return nil
 }
 
@@ -82,6 +84,16 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 		}
 	}
 	return p, nil
+}
+
+// history returns the signed files that the store still has, in any order.
+func (p published) history() (files []*services.Signed) {
+	for _, c := range p.copies {
+		for _, v := range c.History {
+			files = append(files, v.Signed)
+		}
+	}
+	return files
 }
 
 // inForce returns the file to show to an admin, or nil. It warns if the hosts do not take that file.

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
 )
@@ -55,7 +56,12 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 		}
 	}
 	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
-	cursor, err := i.env.Agent().Entries(ctx, request, func(e *apiv1.Entry) error {
+	judge := func(*apiv1.Gaps) error { return nil }
+	if i.DryRun { // a preview would show a hidden value as a new one
+		request.Check = apiv1.Check_CHECK_ALL
+		judge = func(gaps *apiv1.Gaps) error { return api.HiddenError(i.prefix, gaps) }
+	}
+	cursor, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		have[e.GetPath()] = shownBy(e)
 		return nil
 	})
