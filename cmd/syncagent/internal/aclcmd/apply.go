@@ -100,7 +100,7 @@ func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, c
 // needsNoSignature reports whether signing the text in force again would bring nothing. A new signature may be what the admin is after,
 // and so may a higher serial or the end of a fork.
 func (p *change) needsNoSignature(ctx context.Context, env *cli.Env, next *acl.File) (bool, error) {
-	if p.now == nil || p.merge == mergeAll || !p.hasSigned(p.now.Signed) || next.Serial > p.serial {
+	if p.now == nil || p.merge == mergeAll || !p.hasSigned(p.now.Signed) || next.Serial > p.now.Serial {
 		return false, nil
 	}
 	if len(p.forks) == 0 {

@@ -65,14 +65,14 @@ func revokes(f *acl.File, key record.PublicKey) bool {
 	return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
 }
 
-// closeInvitations returns a text in which invitations have ended. They get their grace only if a member needs it, because its
-// admission is dated ahead.
+// closeInvitations returns a text in which invitations have ended. They stay open a little longer only if a member needs that, because
+// its admission is dated ahead of this machine's clock.
 func (p *change) closeInvitations(ctx context.Context, env *cli.Env, text []byte, open []acl.Invitation) (closed []byte, err error) {
 	if len(open) == 0 {
 		return text, nil
 	}
 	now := time.Now().Truncate(time.Second) // the text has whole seconds
-	for _, grace := range []time.Duration{0, time.Second, time.Second + acl.InvitationGrace} {
+	for _, grace := range []time.Duration{0, time.Second, acl.InvitationGrace, 10 * acl.InvitationGrace} {
 		closed = text
 		for _, i := range open {
 			if !i.Until.After(now.Add(grace)) {
@@ -84,7 +84,8 @@ func (p *change) closeInvitations(ctx context.Context, env *cli.Env, text []byte
 			}
 		}
 		expels, err := p.keepsMore(ctx, env, text, closed)
-		if err == nil && !expels { // a revocation must not fail for that question
+		unknown := err != nil && grace < acl.InvitationGrace // a revocation must not fail for that question
+		if !expels && !unknown {
 			break
 		}
 	}
