@@ -50,7 +50,9 @@ type MirrorConfig struct {
 	// default: files, which are renamed one after the other
 	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces atomically: files (one by one) or directory"`
 	// removing a larger share of the files at once (and more than 20) needs `syncagent mirror confirm`
-	MaxDelete    Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
+	MaxDelete Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
+	// false: a service keeps the files of renewed public values after their expiry, while its agent is down
+	StrictExpiry Choice `yaml:"strict_expiry" modes:"pull both" example:"true" flag:"remove the files of expired values even while the agent is down; with =false, renewed public values stay until it answers"`
 	ChangeConfig `yaml:",inline"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
@@ -141,6 +143,38 @@ func (s Share) MarshalText() ([]byte, error) {
 	}
 	return strconv.AppendFloat(nil, float64(s), 'g', -1, 64), nil
 }
+
+// Choice is a setting that is true, false, or left out. Leaving it out means something else than either word.
+type Choice int
+
+// The values of a Choice.
+const (
+	Unset Choice = iota
+	True
+	False
+)
+
+// UnmarshalText reads the words that other settings take for true and false, or nothing for Unset.
+func (c *Choice) UnmarshalText(b []byte) error {
+	if len(b) == 0 {
+		*c = Unset
+		return nil
+	}
+	is, err := strconv.ParseBool(string(b))
+	if err != nil {
+		return fmt.Errorf("want true or false, not %q", b)
+	}
+	*c = False
+	if is {
+		*c = True
+	}
+	return nil
+}
+
+// MarshalText writes what UnmarshalText reads.
+func (c Choice) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
+
+func (c Choice) String() string { return [...]string{Unset: "", True: "true", False: "false"}[c] }
 
 // Retries says how often a failed command is repeated, written as a number or "forever". The zero value is forever; else
 // it is the number of attempts in all.

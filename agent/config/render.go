@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding"
 	"fmt"
 	"reflect"
@@ -89,6 +90,9 @@ func (s setting) text() string {
 			quoted[i] = strconv.Quote(s.value.Index(i).String())
 		}
 		return "[" + strings.Join(quoted, ", ") + "]"
+	}
+	if choice, ok := s.value.Interface().(Choice); ok {
+		return cmp.Or(choice.String(), "null")
 	}
 	if _, isText := s.value.Interface().(encoding.TextMarshaler); isText || s.value.Kind() == reflect.String {
 		return yamlQuote(s.word())

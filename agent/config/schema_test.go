@@ -42,11 +42,14 @@ func (c comments) schemaText(t *testing.T) string {
 	return out.String()
 }
 
+var boolSchema = schema{
+	Type: []string{"boolean", "string", "integer"}, Pattern: `^([01tTfF]|true|True|TRUE|false|False|FALSE)$`, Minimum: new(0), Maximum: new(1),
+}
+
 // wordSchemas say how the types that are not texts are written. A pattern holds for a string, and the bounds hold for a number.
 var wordSchemas = map[reflect.Type]schema{
-	reflect.TypeFor[bool](): {
-		Type: []string{"boolean", "string", "integer"}, Pattern: `^([01tTfF]|true|True|TRUE|false|False|FALSE)$`, Minimum: new(0), Maximum: new(1),
-	},
+	reflect.TypeFor[bool]():   boolSchema,
+	reflect.TypeFor[Choice](): {Type: boolSchema.Type, Pattern: boolSchema.Pattern + "|^$", Minimum: new(0), Maximum: new(1)},
 	reflect.TypeFor[Duration](): {
 		Type: []string{"string", "integer"}, Pattern: `^[-+]?(0|[0-9]+[dw]|([0-9.]+(ns|us|µs|μs|ms|s|m|h))+)$`, Minimum: new(0), Maximum: new(0),
 	},

@@ -31,8 +31,9 @@ type TemplateConfig struct {
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" flag:"<TEXT> that ends an action"`
 	// default: unchanged, or 0644 for a new file; private if a value is. A public mode is an error with a private value
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; private if a value is)"`
-	// drop expired values from lists on time, even during a network partition
-	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop expired values from lists on time, even during a network partition"`
+	// which lists keep a renewed value after its expiry, during a network partition or without the agent: none with true,
+	// all with false; default: those of safeLs and safeTree
+	StrictExpiry Choice `yaml:"strict_expiry" example:"true" flag:"drop expired values on time even from safeLs and safeTree; with =false, every list keeps renewed values during a network partition"`
 	// this setting and the following ones work as for mirrors
 	Owner string `yaml:"owner" is:"user" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
 	Group string `yaml:"group" is:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`

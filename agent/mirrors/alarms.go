@@ -20,7 +20,8 @@ var stateAlarms = map[mirror.State]string{
 
 // faultCodes are the alarms that state.faults raises.
 var faultCodes = []string{
-	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorCutOff, alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
+	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorCutOff, alarmcode.ExpiryUnset,
+	alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
 }
 
 // restartTime is how long a service may be away before that is an alarm.

@@ -42,6 +42,7 @@ type Mirror struct {
 	commands    uint32 // that test a change, see commandsOf
 	times       commandTimes
 	shareOutput bool
+	expiryUnset bool      // strict_expiry is left out, although it would make a difference to renewed values
 	guarded     bool      // a change can wait or be refused
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
@@ -116,6 +117,7 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 		}
 		src = plain
 		one.source = &plain
+		one.expiryUnset = mc.StrictExpiry == config.Unset && plain.Client != nil // a mirror in the agent never runs without it
 	}
 	one.Mirror, err = mirror.New(src, o)
 	return one, err
@@ -143,8 +145,8 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 		store = source.WithCache(plain, hasText)
 	}
 	if err == nil {
-		one.source = ofAgent
-		if !s.Once && !tc.StrictExpiry {
+		one.source, one.expiryUnset = ofAgent, tc.StrictExpiry == config.Unset
+		if !s.Once && tc.StrictExpiry != config.True {
 			rendering.Keep = askAgent(one.ask)
 		}
 		o.File, one.target = filepath.Base(file), file

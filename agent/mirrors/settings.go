@@ -40,6 +40,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Drift:        mirror.Drift(mc.Drift),
 		Swap:         mirror.Swap(mc.Swap),
 		MaxDelete:    float64(mc.MaxDelete),
+		KeepsRenewed: mc.StrictExpiry == config.False,
 		Check:        s.argv(mc.Check),
 		CheckInPlace: mc.CheckInPlace,
 		Probe:        s.argv(mc.Probe),
@@ -120,6 +121,8 @@ func templateOptions(tc *config.TemplateConfig, file string) template.Options {
 		From:   tc.Source,
 		Stored: tc.FromStore,
 		Mode:   uint16(fs.FileMode(tc.FileMode).Perm()),
+
+		KeepsAll: tc.StrictExpiry == config.False,
 		Template: template.Template{
 			Functions:  template.Functions(tc.Functions),
 			Prefix:     tc.Prefix,

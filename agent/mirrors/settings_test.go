@@ -39,6 +39,8 @@ func checkEverySetting[Settings, Options any](t *testing.T, base Settings, optio
 
 func change(t *testing.T, v reflect.Value) {
 	switch {
+	case v.Type() == reflect.TypeFor[config.Choice]():
+		v.Set(reflect.ValueOf(config.False))
 	case v.Kind() == reflect.String:
 		v.SetString(v.String() + "/other")
 	case v.Kind() == reflect.Bool:
@@ -94,7 +96,7 @@ func TestEverySettingReachesItsTemplate(t *testing.T) {
 			made := makeOfSettings(t, tc.AsMirror(tc.Destination), s)
 			made.template = templateOptions(tc, tc.Destination)
 			return made
-		}, map[string]string{"StrictExpiry": "NewTemplate"})
+		}, nil)
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 )
 
 // Silence is not death: a host that hears nobody cannot tell whether a backend has stopped renewing its value. So a template asks its
-// agent before it drops an expired value from a list. A value that was renewed stays until the host has heard, since the expiry, from
-// half of the members that it was in touch with at the last renewal.
+// agent before it drops an expired value from a safe list. A value that was renewed stays until the host has heard, since the expiry,
+// from half of the members that it was in touch with at the last renewal.
 
 // fetchWait is how long a value stays after that if a later version has been announced, but not sent: a member that may not read
 // a path passes on its blocks without the values.
@@ -217,6 +217,29 @@ func (ask askAgent) Kept(ctx context.Context, listed []template.Listed) (kept []
 		}
 	}
 	return kept, nil
+}
+
+// describeUnsetExpiry returns the message of the alarm about renewed values for which nobody has said whether they may outlast their
+// expiry; empty if there are none. Only the operator knows whether they are backends or grants, and must not learn of the question in a
+// network partition.
+func (one *Mirror) describeUnsetExpiry() string {
+	if !one.expiryUnset {
+		return ""
+	}
+	paths := one.Renewed()
+	lostIn := "an outage of the agent. To keep them, set strict_expiry: false"
+	if one.template != nil {
+		paths = one.template.Unprotected()
+		lostIn = "a network partition or an outage of the agent. To keep them, list them with safeLs or safeTree, or set strict_expiry: false"
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	which := slices.Min(paths)
+	if len(paths) > 1 {
+		which += fmt.Sprintf(" and %d more", len(paths)-1)
+	}
+	return fmt.Sprintf("it has renewed values (%s), which would expire during %s. If they must expire, set strict_expiry: true", which, lostIn)
 }
 
 // describeKept returns the message of the alarm about values that stay after their expiry; empty if none do.

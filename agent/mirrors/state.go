@@ -161,6 +161,7 @@ func (one *Mirror) faults(status mirror.Status) map[string]string {
 	if one.template != nil {
 		faults[alarmcode.MirrorCutOff] = describeKept(one.template.Kept())
 	}
+	faults[alarmcode.ExpiryUnset] = one.describeUnsetExpiry()
 	var triggers []trigger.Status
 	if one.triggers != nil {
 		triggers = one.triggers.Status()

@@ -408,6 +408,13 @@ var (
 		Hint: "syncagent doctor there names the hosts that do not answer; if the values are really gone: syncagent mirror confirm " +
 			"NAME; if the hosts are gone for good: syncagent acl retire NAME",
 	})
+	ExpiryUnset = define(Kind{
+		Code:   "expiry-unset",
+		Means:  "a template or a mirror service has public values that are being renewed, and does not say whether they may outlast their expiry",
+		Detail: "They expire on time, so a network partition or an outage of the agent would empty a list of backends",
+		Hint: "for backends, read the list with `safeLs` or `safeTree`, or set `strict_expiry: false` (`--strict-expiry=false`); for values " +
+			"that grant access, set `strict_expiry: true` (`--strict-expiry`)",
+	})
 	LockDenied = define(Kind{
 		Code: "lock-denied", Urgency: oldFiles,
 		Means: "the policy does not let this host take part in a restart lock, so its commands wait",

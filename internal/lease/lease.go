@@ -1,12 +1,11 @@
 // Package lease decides which values with a TTL leave a file while its source cannot be asked, and records that over restarts.
 //
-// Without its source, a reader cannot tell an expiry from a renewal that it has missed. A secret goes in any case, and so does a value that
-// was never renewed. A public value that was renewed stays, or an outage of the agent would empty every list of backends. A value that the
-// Book does not know stays, too.
+// Without its source, a reader cannot tell an expiry from a renewal that it has missed. A value goes at the last expiry that is known, unless
+// it is public, was renewed, and its reader has asked to keep such values, as a list of backends does. A value that the Book does not know stays.
 //
 // The file is a series of JSON lines, of which a later one replaces an earlier one for the same version. A value that stays costs a line
 // when it comes and one at its first renewal. Other values cost a line for each renewal. Lines are written at once, so they survive the
-// end of the process. The first renewal of a value that stays is synced at once, and other lines within syncEvery.
+// end of the process. The first renewal of a public value is synced at once, and other lines within syncEvery.
 package lease
 
 import (
@@ -44,12 +43,12 @@ type Lease struct {
 	Mode    uint16         // as it is stored; 0: none
 	Expires time.Time
 	Renewed bool // at least once; the Book also notices that by itself
+	MayStay bool // the reader wants to keep it, if it is public and was renewed
 }
 
 // Options of a Book.
 type Options struct {
-	Name   string // of the file, without its suffix; empty: the Book is only in memory
-	Strict bool   // renewed public values go, too
+	Name string // of the file, without its suffix; empty: the Book is only in memory
 	// InUse reports whether a file still has a version. The Book forgets the others once they have expired. It must not use the Book.
 	InUse func(path string, v record.Version) bool
 	Log   *slog.Logger
@@ -76,13 +75,15 @@ type key struct {
 
 type entry struct {
 	expires int64 // Unix milliseconds; the file lacks the later renewals of a value that stays
-	stays   bool  // nothing takes that back
+	renewed bool  // it is public, and was renewed; nothing takes that back
+	stays   bool  // only with renewed
 }
 
 type line struct {
 	Path    string `json:"path"`
 	Version string `json:"version"`
 	Expires int64  `json:"expires"`
+	Renewed bool   `json:"renewed,omitempty"` // Stays implies it
 	Stays   bool   `json:"stays,omitempty"`
 }
 
@@ -101,20 +102,29 @@ func AnyIn(dir string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), suffix) })
 }
 
-// Note takes a lease, or its renewal. Call Save after the last one.
-func (b *Book) Note(l Lease) {
+// Note takes a lease, or its renewal, and returns what IsRenewed would. Call Save after the last one.
+func (b *Book) Note(l Lease) bool {
 	defer b.lock()()
 	k, next := key{l.Path, l.Version}, entry{expires: l.Expires.UnixMilli()}
 	old, known := b.leases[k]
 	renewed := l.Renewed || (known && old.expires != next.expires)
-	next.stays = old.stays || (renewed && !filemode.Private(l.Mode) && !b.o.Strict)
+	next.renewed = old.renewed || (renewed && !filemode.Private(l.Mode))
+	next.stays = next.renewed && l.MayStay
 	b.leases[k] = next
-	if next != old && !old.stays {
+	stillStays := old.stays && next.stays
+	if next != old && !stillStays {
 		b.unsaved = append(b.unsaved, encode(k, next)...)
 	}
-	if known && next.stays && !old.stays {
+	if known && next.renewed && !old.renewed {
 		b.synced = time.Time{} // Save syncs at once: after a power cut, the value must not count as never renewed
 	}
+	return next.renewed
+}
+
+// IsRenewed reports whether a version is public, and was renewed.
+func (b *Book) IsRenewed(path string, v record.Version) bool {
+	defer b.lock()()
+	return b.leases[key{path, v}].renewed
 }
 
 // End returns when a version has to leave its file; false if it stays.
@@ -204,13 +214,13 @@ func read(file string) map[key]entry {
 		if unread != nil || err != nil {
 			return map[key]entry{}
 		}
-		leases[key{l.Path, v}] = entry{l.Expires, l.Stays}
+		leases[key{l.Path, v}] = entry{expires: l.Expires, renewed: l.Renewed || l.Stays, stays: l.Stays}
 	}
 	return leases
 }
 
 func encode(k key, e entry) []byte {
-	text, _ := json.Marshal(line{k.path, k.version.String(), e.expires, e.stays}) // it has no type that can fail
+	text, _ := json.Marshal(line{k.path, k.version.String(), e.expires, e.renewed, e.stays}) // it has no type that can fail
 	return append(text, '\n')
 }
 

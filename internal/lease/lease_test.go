@@ -28,6 +28,11 @@ func open(t *testing.T, o Options) *Book {
 }
 
 func note(b *Book, l Lease) {
+	l.MayStay = true
+	noteAsItIs(b, l)
+}
+
+func noteAsItIs(b *Book, l Lease) {
 	l.Path, l.Version = "/a", version
 	b.Note(l)
 	b.Save()
@@ -50,16 +55,30 @@ func TestRuleSurvivesACrash(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := options(t)
-			o.Strict = c.strict
 			b := open(t, o)
 			for _, l := range c.leases {
-				note(b, l)
+				l.MayStay = !c.strict
+				noteAsItIs(b, l)
 			}
 			end, ends := open(t, o).End("/a", version)
 			if ends == c.end.IsZero() || (ends && !end.Equal(c.end)) {
 				t.Errorf("it ends at %v: %v, want %v", end, ends, c.end)
 			}
 		})
+	}
+}
+
+// The first line is what 0.9.0 has written for every renewed public value.
+func TestValueThatStayedEndsOnceItsReaderIsStrict(t *testing.T) {
+	o := options(t)
+	stayed := `{"path":"/a","version":"` + version.String() + `","expires":1,"stays":true}` + "\n"
+	if err := os.WriteFile(o.Name+suffix, []byte(stayed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	noteAsItIs(open(t, o), Lease{Expires: later})
+	b := open(t, o)
+	if end, ends := b.End("/a", version); !ends || !end.Equal(later) || !b.IsRenewed("/a", version) {
+		t.Errorf("it ends at %v: %v; renewed: %v", end, ends, b.IsRenewed("/a", version))
 	}
 }
 

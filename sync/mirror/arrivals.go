@@ -72,7 +72,9 @@ func (in *arrivals) deletesLasting(path string, c Change) bool {
 
 // receive passes a message of the watch to the inbox.
 func (in *arrivals) receive(c Change) error {
-	if !c.Deleted {
+	if c.Deleted {
+		in.noteLease(File{Path: c.Path})
+	} else {
 		in.noteLease(c.File)
 	}
 	if !c.More {

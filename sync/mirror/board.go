@@ -26,10 +26,11 @@ type board struct {
 	undos     layout.Set           // those of them whose undo somebody agreed to
 	wider     layout.Set           // files that stay wider than Options.FileMode; replaced, never changed
 	closing   layout.Set           // those of them that somebody agreed to narrow
+	renewed   map[string]bool      // see Mirror.Renewed
 }
 
 func newBoard(o *Options) *board {
-	return &board{log: o.Log, status: Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}, confirmed: layout.Set{}}
+	return &board{log: o.Log, status: Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}, confirmed: layout.Set{}, renewed: map[string]bool{}}
 }
 
 // get returns a copy of the status.
@@ -55,6 +56,29 @@ func (b *board) set(change func(*Status)) {
 	if is := b.status.State; is != was && is != StateSyncing && was != StateSyncing {
 		b.log.Debug("mirror state", "dir", b.status.Dir, "was", string(was), "is", string(is))
 	}
+}
+
+// postRenewed says whether a path of the source has a public value that was renewed.
+func (b *board) postRenewed(path string, renewed bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if renewed {
+		b.renewed[path] = true
+	} else {
+		delete(b.renewed, path)
+	}
+}
+
+func (b *board) forgetRenewed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.renewed)
+}
+
+func (b *board) renewedPaths() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Keys(b.renewed))
 }
 
 // markFilled records that a first change is live. Nothing takes that back.

@@ -34,6 +34,7 @@ var errKeepsVoid = errors.New(KeepsVoid)
 type outage struct {
 	o      *Options
 	j      *journal.Journal
+	board  *board
 	leases *lease.Book // of the files; a template has its own
 	text   renderer    // nil: the source is no template
 
@@ -45,7 +46,7 @@ type outage struct {
 }
 
 func (m *Mirror) newOutage(j *journal.Journal) *outage {
-	out := &outage{o: &m.o, j: j, text: m.kind.renderer, heard: time.Now()}
+	out := &outage{o: &m.o, j: j, board: m.board, text: m.kind.renderer, heard: time.Now()}
 	state := m.state()
 	out.leases = lease.NewBook(lease.Options{Name: state.Path(state.Name("")), Log: m.o.Log, InUse: func(path string, v record.Version) bool {
 		b, _ := j.Base(m.o.relative(path))
@@ -168,12 +169,22 @@ func (out *outage) untilDue(ctx context.Context, wait func(context.Context) erro
 	return err
 }
 
-// noteLease records a value of the source if it has a TTL.
+// noteLease records whether a path of the source has a value with a TTL now.
 func (at *site) noteLease(f File) {
-	if !f.Expires.IsZero() && at.outage != nil && at.o.Mode != ModePush && at.filter.Takes(at.o.relative(f.Path)) {
-		at.outage.leases.Note(lease.Lease{Path: f.Path, Version: f.Version, Mode: f.Mode, Expires: f.Expires, Renewed: f.Renewed})
+	if at.outage == nil {
+		return
 	}
+	renewed := false
+	if !f.Expires.IsZero() && at.o.Mode != ModePush && at.filter.Takes(at.o.relative(f.Path)) {
+		renewed = at.outage.leases.Note(lease.Lease{
+			Path: f.Path, Version: f.Version, Mode: f.Mode, Expires: f.Expires, Renewed: f.Renewed, MayStay: at.o.KeepsRenewed,
+		})
+	}
+	at.outage.board.postRenewed(f.Path, renewed)
 }
+
+// Renewed returns the paths of the mirror's public values that were renewed, in no order. Options.KeepsRenewed decides about them.
+func (m *Mirror) Renewed() []string { return m.board.renewedPaths() }
 
 // noteRenewedAs records that a new version only renews the one in a file. Agents of earlier releases report every renewal that way.
 func (at *site) noteRenewedAs(path string, d plan.Desired) {

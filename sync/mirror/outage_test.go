@@ -86,15 +86,20 @@ func TestFileStaysIfOnlyAnEarlierReleaseKnowsIt(t *testing.T) {
 	})
 }
 
-func TestRenewalUnderANewVersionKeepsAPublicFile(t *testing.T) {
-	inOutageBench(t, nil, asItIs, func(_ *testing.T, g *guardedBench) {
-		for _, rotated := range []string{"1", "2"} {
-			g.src.write(backend("one", "1"), backend("rotated", rotated))
-			synctest.Wait()
-		}
-		g.src.fail(errAway)
-		g.after(2*time.Hour, "one=1 site=good")
-	})
+func TestRenewedPublicFileOutlastsTheSourceOnlyOnRequest(t *testing.T) {
+	for keeps, files := range map[bool]string{true: "one=1 site=good", false: "site=good"} {
+		inOutageBench(t, nil, func(o *Options) { o.KeepsRenewed = keeps }, func(t *testing.T, g *guardedBench) {
+			for _, rotated := range []string{"1", "2"} { // each put has a new version
+				g.src.write(backend("one", "1"), backend("rotated", rotated))
+				synctest.Wait()
+			}
+			if renewed := g.m.Renewed(); len(renewed) != 1 || renewed[0] != "/p/one" {
+				t.Errorf("renewed are %q", renewed)
+			}
+			g.src.fail(errAway)
+			g.after(2*time.Hour, files)
+		})
+	}
 }
 
 func TestExpiryWhileTheSourceHangs(t *testing.T) {

@@ -182,6 +182,7 @@ func (m *Mirror) close(s *session) error {
 // list reads the state of the source and marks every path.
 func (s *session) list(ctx context.Context) (cursor string, err error) {
 	s.desired.Clear()
+	s.board.forgetRenewed()
 	defer s.saveLeases()
 	cursor, err = s.src.List(ctx, s.o.Prefix, func(f File) error {
 		s.work.Step()

@@ -190,7 +190,7 @@ func (f *fallback) without(ctx context.Context, suspects []record.ID) (next *ren
 		}
 	}
 	for { // each round holds more values
-		earlier.keepingReader = newKeepingReader(f.store, f.candidates)
+		earlier.keepingReader = s.keeping(f.store, f.candidates)
 		next.Result, next.err = s.from(ctx, earlier)
 		next.listed, next.added = earlier.result()
 		steps, err := f.stepsTo(ctx, &next.Used, next.held)

@@ -78,7 +78,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	s.superseded.update(s.goodText(), s.latest(), s.latest()) // a text may have passed since the last rendering
 	_, err = s.store.View(limited, func(now Reader) error {
 		now, next.read = s.noting(s.denialsOf(now))
-		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates, s.superseded.usable(s.latest())})
+		next.Result, next.err = s.from(limited, earlierReader{s.keeping(now, kept), limited, earlier, values, templates, s.superseded.usable(s.latest())})
 		return ctx.Err()
 	})
 	if err != nil {
@@ -124,14 +124,29 @@ func (r earlierReader) Get(path string) (value Value, there bool, err error) {
 
 // List implements Reader.
 func (r earlierReader) List(prefix string, texts bool, fn func(Value) error) error {
+	return r.list(prefix, texts, false, fn)
+}
+
+// list implements keeper.
+func (r earlierReader) list(prefix string, texts, safe bool, fn func(Value) error) error {
 	left := map[string]record.Version{}
 	for path, v := range r.values.Shown() {
 		if record.Covers(prefix, path) {
 			left[path] = v
 		}
 	}
-	err := r.keepingReader.List(prefix, texts, func(value Value) error {
+	if !safe && !r.allSafe { // the values may name a version that has expired, and that only a safe list still has
+		for c := range r.candidatesIn(prefix) {
+			if left[c.Path] == c.Version {
+				delete(left, c.Path)
+			}
+		}
+	}
+	err := r.keepingReader.list(prefix, texts, safe, func(value Value) error {
 		if v, pinned := r.values.Get(value.Path); pinned && v != value.Version {
+			if !v.IsZero() {
+				left[value.Path] = v
+			}
 			return nil
 		}
 		delete(left, value.Path)

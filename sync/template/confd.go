@@ -43,6 +43,8 @@ func (r *run) confd() template.FuncMap {
 		"ls":     func(key string) ([]string, error) { return r.names(key, false) },
 		"lsdir":  func(key string) ([]string, error) { return r.names(key, true) },
 
+		"safeLs": r.safeLs, "safeTree": r.safeTree, // confd lacks them, and a list of backends needs one
+
 		"getenv":     r.confdGetenv,
 		"fileExists": r.fileExists,
 		"datetime":   func() time.Time { r.timed = true; return r.now },
@@ -96,7 +98,7 @@ func (r *run) gets(pattern string) ([]KV, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
-	_, values, err := r.list(keyAbove(pattern), true)
+	_, values, err := r.list(keyAbove(pattern), true, false)
 	list := []KV{}
 	for _, v := range values {
 		key := "/" + r.keyOf(v.Path)
@@ -133,7 +135,7 @@ func (r *run) names(key string, dirs bool) ([]string, error) {
 	if !path.IsAbs(key) {
 		return names, nil
 	}
-	prefix, values, err := r.list(key, false)
+	prefix, values, err := r.list(key, false, false)
 	for _, v := range values {
 		name, _, more := strings.Cut(record.Relative(prefix, v.Path), "/")
 		if name == "" && !strings.HasSuffix(key, "/") {

@@ -32,9 +32,9 @@ func (r *run) consul() template.FuncMap {
 		"keyExistsGet": r.keyExistsGet,
 		"keyOrDefault": r.keyOrDefault,
 		"ls":           func(key string) ([]*Pair, error) { return r.pairs(key, false, false) },
-		"safeLs":       func(key string) ([]*Pair, error) { return r.pairs(key, false, true) },
+		"safeLs":       r.safeLs,
 		"tree":         func(key string) ([]*Pair, error) { return r.pairs(key, true, false) },
-		"safeTree":     func(key string) ([]*Pair, error) { return r.pairs(key, true, true) },
+		"safeTree":     r.safeTree,
 
 		"env":             func(name string) (string, error) { v, _, err := r.getenv(name); return v, err },
 		"envOrDefault":    r.envOrDefault,
@@ -102,16 +102,20 @@ func (r *run) keyExistsGet(key string) (*Pair, error) {
 	return &Pair{Path: r.keyOf(v.Path), Key: r.keyOf(v.Path), Value: v.Text, Exists: there}, err
 }
 
-// pairs returns the values below a prefix, all or those without a further slash. With some, there must be any.
-func (r *run) pairs(key string, all, some bool) ([]*Pair, error) {
-	prefix, values, err := r.list(key, true)
+func (r *run) safeLs(key string) ([]*Pair, error)   { return r.pairs(key, false, true) }
+func (r *run) safeTree(key string) ([]*Pair, error) { return r.pairs(key, true, true) }
+
+// pairs returns the values below a prefix, all or those without a further slash. A safe list would rather be out of date than empty: it
+// needs at least one value, and keeps renewed ones that may have expired only because this host is cut off.
+func (r *run) pairs(key string, all, safe bool) ([]*Pair, error) {
+	prefix, values, err := r.list(key, true, safe)
 	pairs := []*Pair{}
 	for _, v := range values {
 		if below := record.Relative(prefix, v.Path); below != "" && (all || !strings.Contains(below, "/")) {
 			pairs = append(pairs, &Pair{Path: r.keyOf(v.Path), Key: below, Value: v.Text, Exists: true})
 		}
 	}
-	if some && key != "" && len(pairs) == 0 && err == nil {
+	if safe && key != "" && len(pairs) == 0 && err == nil {
 		r.addMissing(record.Join(prefix, ""))
 	}
 	return pairs, err

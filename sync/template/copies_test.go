@@ -39,7 +39,7 @@ func newRenderer(t *testing.T, from string) *renderer {
 // restart also waits until the files beside the journal are written.
 func (r *renderer) restart() {
 	r.stop()
-	o := Options{From: r.from, Path: r.dir + "/out", Memory: r.state + "/out.used", Keep: &deafAgent{}}
+	o := Options{From: r.from, Path: r.dir + "/out", Memory: r.state + "/out.used", Keep: &deafAgent{}, KeepsAll: true}
 	var store Store = r.store
 	if r.history {
 		store = struct {

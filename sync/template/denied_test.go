@@ -87,7 +87,7 @@ func TestRecordSaysWhetherAValueHasATTL(t *testing.T) {
 			v := store.now["/l/a"]
 			v.Mode, v.Expires, v.ExpiresAt = c.mode, c.ttl, c.expires
 			store.now["/l/a"] = v
-			s := NewSource(store, Options{From: source(t, c.text), Memory: MemoryFile(dir, "/out"), Keep: keepNone{}})
+			s := NewSource(store, Options{From: source(t, c.text), Memory: MemoryFile(dir, "/out"), Keep: keepNone{}, KeepsAll: true})
 			if _, err := s.Render(t.Context()); err != nil {
 				t.Fatal(err)
 			}

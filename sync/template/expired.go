@@ -17,10 +17,11 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// A backend that renews a value seems dead to a host that is cut off from it. So a value that was renewed stays in the lists of a
-// template after its expiry, for as long as Options.Keep says so. The store has dropped its text by then:
+// A backend that renews a value seems dead to a host that is cut off from it. So a value that was renewed stays in the safe lists of a
+// template after its expiry, for as long as Options.Keep says so. Safe are the lists of safeLs and safeTree, or with Options.KeepsAll
+// every list. The store has dropped the value's text by then:
 //
-//  1. A rendering notes the values with a TTL that it lists, and they are saved beside Options.Memory.
+//  1. A rendering notes the values with a TTL in its safe lists, and they are saved beside Options.Memory.
 //  2. The next rendering adds those of them that the store does not list any more, see keepingReader.
 //  3. Keep is asked about these. If it lets some go, the template is rendered again without them.
 //  4. While values are kept, Watch repeats the question.
@@ -60,12 +61,13 @@ type Kept struct {
 type listedValue struct {
 	Value
 	hasText bool // the template has read it, and not only its name
+	safe    bool // it is in a safe list
 	// resumed says that it renews the version that was listed before it. The agent starts anew with a renewal that arrives after the expiry.
 	resumed bool
 	until   time.Time // when a value of superseded expires; zero: never, or not known
 }
 
-// expiring has the values with a TTL of the last text. It is safe for concurrent use.
+// expiring has the values with a TTL in the safe lists of the last text. It is safe for concurrent use.
 type expiring struct {
 	file     string       // empty: they are forgotten with the Source
 	released pause.Signal // somebody has confirmed that the kept values go
@@ -257,15 +259,13 @@ func (s *Source) askKeep(ctx context.Context, added []listedValue) (gone map[str
 	return s.expiring.noteAnswer(added, answer), nil
 }
 
-// rememberListed notes the values with a TTL of a text that may go live. Without Options.Keep it removes what an earlier run has saved.
-// Its error says that the store cannot be read.
+// rememberListed notes the values with a TTL in the safe lists of a text that may go live. Without Options.Keep it removes what an
+// earlier run has saved. Its error says that the store cannot be read.
 func (s *Source) rememberListed(ctx context.Context, listed []listedValue) error {
 	if s.o.Once {
 		return nil
 	}
-	if s.o.Keep == nil {
-		listed = nil
-	}
+	listed = slices.DeleteFunc(slices.Clone(listed), func(v listedValue) bool { return !v.safe || s.o.Keep == nil })
 	replaced := map[string]record.Version{}
 	for _, old := range s.expiring.all() {
 		if v, ok := findListed(listed, old.Path); ok && v.Version != old.Version {
@@ -290,6 +290,7 @@ type savedValue struct {
 	Mode    uint16 `json:"mode,omitempty"`
 	Text    []byte `json:"text,omitempty"`
 	HasText bool   `json:"has_text,omitempty"`
+	Safe    bool   `json:"safe,omitempty"`
 	Resumed bool   `json:"resumed,omitempty"`
 
 	Lasts bool      `json:"lasts,omitempty"` // it has no TTL
@@ -299,7 +300,7 @@ type savedValue struct {
 func savedValueOf(v listedValue) savedValue {
 	return savedValue{
 		Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
-		HasText: v.hasText, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
+		HasText: v.hasText, Safe: v.safe, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
 	}
 }
 
@@ -336,7 +337,7 @@ func listedValuesOf(saved []savedValue) (values []listedValue) {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {
 			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: !s.Lasts}
-			values = append(values, listedValue{Value: v, hasText: s.HasText, resumed: s.Resumed, until: s.Until})
+			values = append(values, listedValue{Value: v, hasText: s.HasText, safe: s.Safe, resumed: s.Resumed, until: s.Until})
 		}
 	}
 	return sortListed(values)

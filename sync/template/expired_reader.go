@@ -1,6 +1,7 @@
 package template
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -10,20 +11,22 @@ import (
 	"syncagent/internal/filemode"
 )
 
-// keepingReader adds to each list the candidates that the store lacks, and notes the values that the next rendering may have to add.
+// keepingReader adds to each safe list the candidates that the store lacks, and notes the values that the next rendering may have to add.
 // Get is that of the store: a value that is read by its name vanishes on time.
 type keepingReader struct {
 	store      Reader
 	candidates []listedValue // by path
+	allSafe    bool          // Options.KeepsAll
 
 	listed map[string]listedValue
 	added  map[string]listedValue // of the candidates
 	texts  map[string]string      // that Get has read
 }
 
-func newKeepingReader(store Reader, candidates []listedValue) *keepingReader {
+// keeping returns the reader for one rendering.
+func (s *Source) keeping(store Reader, candidates []listedValue) *keepingReader {
 	return &keepingReader{
-		store: store, candidates: candidates,
+		store: store, candidates: candidates, allSafe: s.o.KeepsAll,
 		listed: map[string]listedValue{}, added: map[string]listedValue{}, texts: map[string]string{},
 	}
 }
@@ -45,22 +48,45 @@ func (r *keepingReader) Get(path string) (Value, bool, error) {
 
 // List implements Reader.
 func (r *keepingReader) List(prefix string, texts bool, fn func(Value) error) error {
-	first, _ := slices.BinarySearchFunc(r.candidates, prefix, comparePath)
-	missing := map[string]listedValue{}
-	for _, c := range r.candidates[first:] {
-		if !strings.HasPrefix(c.Path, prefix) {
-			break
+	return r.list(prefix, texts, false, fn)
+}
+
+// candidatesIn yields the candidates at and below a prefix.
+func (r *keepingReader) candidatesIn(prefix string) iter.Seq[listedValue] {
+	return func(yield func(listedValue) bool) {
+		first, _ := slices.BinarySearchFunc(r.candidates, prefix, comparePath)
+		for _, c := range r.candidates[first:] {
+			if !strings.HasPrefix(c.Path, prefix) || (record.Covers(prefix, c.Path) && !yield(c)) {
+				return
+			}
 		}
-		if record.Covers(prefix, c.Path) && (c.hasText || !texts) {
+	}
+}
+
+// wasSafe reports whether the last rendering had values of a prefix in a safe list.
+func (r *keepingReader) wasSafe(prefix string) bool {
+	for c := range r.candidatesIn(prefix) {
+		if c.safe {
+			return true
+		}
+	}
+	return false
+}
+
+// list implements keeper.
+func (r *keepingReader) list(prefix string, texts, safe bool, fn func(Value) error) error {
+	safe = safe || r.allSafe
+	missing := map[string]listedValue{}
+	for c := range r.candidatesIn(prefix) {
+		if safe && (c.hasText || !texts) {
+			c.safe = true
 			missing[c.Path] = c
 		}
 	}
 	err := r.store.List(prefix, texts, func(v Value) error {
 		delete(missing, v.Path)
-		if mayStay(v) && !r.listed[v.Path].hasText {
-			listed := listedValue{Value: v, hasText: texts}
-			listed.ExpiresAt, listed.Renewed = time.Time{}, false // a renewal must not look like a change that has to be saved
-			r.listed[v.Path] = listed
+		if mayStay(v) {
+			r.noteListed(listedValue{Value: v, hasText: texts, safe: safe})
 		}
 		return fn(v)
 	})
@@ -79,8 +105,21 @@ func (r *keepingReader) List(prefix string, texts bool, fn func(Value) error) er
 	return nil
 }
 
+// noteListed records a value that one or more lists have.
+func (r *keepingReader) noteListed(v listedValue) {
+	v.ExpiresAt, v.Renewed = time.Time{}, false // a renewal must not look like a change that has to be saved
+	before := r.listed[v.Path]
+	if before.hasText {
+		v.Text, v.hasText = before.Text, true
+	}
+	v.safe = v.safe || before.safe
+	r.listed[v.Path] = v
+}
+
 // keeper is a keepingReader, or a Reader on top of one.
 type keeper interface {
+	// list is Reader.List. Safe says that the template has asked for the list with safeLs or safeTree.
+	list(prefix string, texts, safe bool, fn func(Value) error) error
 	keptInList(path string) (Value, bool)
 }
 

@@ -82,7 +82,7 @@ const backends = `[{{ keyOrDefault "max" "1" }}:{{ range ls "web" }} {{ .Key }}=
 // cutOff returns a template whose value /web/a was renewed, and has expired.
 func cutOff(t *testing.T, o Options) (*watched, *deafAgent) {
 	agent := &deafAgent{}
-	o.Keep = agent
+	o.Keep, o.KeepsAll = agent, true
 	w := watch(t, o, "/other", "1")
 	w.store.lease("/web/a", "A", 0)
 	synctest.Wait()
@@ -150,7 +150,7 @@ func TestKeptValueThatReturnsCountsAsRenewed(t *testing.T) {
 func TestKeptValueThatReturnsIsExplainedAsRenewed(t *testing.T) {
 	t.Parallel()
 	store, agent := newFakeStore(), &deafAgent{remembers: true}
-	o := Options{From: source(t, backends), Keep: agent, Memory: filepath.Join(t.TempDir(), "used")}
+	o := Options{From: source(t, backends), Keep: agent, KeepsAll: true, Memory: filepath.Join(t.TempDir(), "used")}
 	store.lease("/web/a", "A", 0)
 	store.absences["/web/a"] = mirror.Expired
 	had := map[string]record.Version{"/web/a": store.now["/web/a"].Version}
@@ -177,22 +177,29 @@ func TestWhatStaysAfterItsExpiry(t *testing.T) {
 		text      string
 		functions Functions
 		mode      uint16
-		want      string
+		want      string // with KeepsAll
+		unset     string // without it
 	}{
-		"ls":            {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, want: "A"},
-		"tree":          {text: `{{ range safeTree "/" }}{{ .Key }}{{ end }}`, want: "web/a"},
-		"a public mode": {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o644, want: "A"},
-		"a private one": {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o640},
-		"key":           {text: `{{ key "web/a" }}`, want: "no value at /web/a"},
-		"key and list":  {text: `{{ range ls "web" }}{{ .Key }}{{ end }} {{ keyOrDefault "web/a" "gone" }} {{ keyExists "web/a" }}`, want: "a gone false"},
-		"a longer name": {text: `{{ range ls "web" }}{{ .Key }}{{ end }}{{ range ls "we" }}!{{ end }}`, want: "a"},
-		"gets":          {text: `{{ range gets "/web/*" }}{{ .Value }}{{ end }}`, functions: Confd, want: "A"},
-		"names":         {text: `{{ range ls "/web" }}{{ . }}{{ end }}`, functions: Confd, want: "a"},
-		"names, values": {text: `{{ range ls "/web" }}{{ getv (print "/web/" .) }}{{ end }}`, functions: Confd, want: "A"},
+		"ls":                {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, want: "A"},
+		"tree":              {text: `{{ range safeTree "/" }}{{ .Key }}{{ end }}`, want: "web/a", unset: "web/a"},
+		"safeLs":            {text: `{{ range safeLs "web" }}{{ .Value }}{{ end }}`, want: "A", unset: "A"},
+		"safeLs, private":   {text: `{{ range safeLs "web" }}{{ end }}`, mode: 0o640, want: "no value at /web/", unset: "no value at /web/"},
+		"safeLs of confd":   {text: `{{ range safeLs "/web" }}{{ getv .Path }}{{ end }}`, functions: Confd, want: "A", unset: "A"},
+		"safeTree of confd": {text: `{{ range safeTree "/" }}{{ .Value }}{{ end }}`, functions: Confd, want: "A", unset: "A"},
+		"both lists":        {text: `{{ len (ls "web") }} {{ len (safeLs "web") }} {{ len (tree "/") }}`, want: "1 1 1", unset: "0 1 0"},
+		"a public mode":     {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o644, want: "A"},
+		"a private one":     {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o640},
+		"key":               {text: `{{ key "web/a" }}`, want: "no value at /web/a", unset: "no value at /web/a"},
+		"key and list":      {text: `{{ range ls "web" }}{{ .Key }}{{ end }} {{ keyOrDefault "web/a" "gone" }} {{ keyExists "web/a" }}`, want: "a gone false", unset: " gone false"},
+		"a longer name":     {text: `{{ range ls "web" }}{{ .Key }}{{ end }}{{ range ls "we" }}!{{ end }}`, want: "a"},
+		"gets":              {text: `{{ range gets "/web/*" }}{{ .Value }}{{ end }}`, functions: Confd, want: "A"},
+		"names":             {text: `{{ range ls "/web" }}{{ . }}{{ end }}`, functions: Confd, want: "a"},
+		"names, values":     {text: `{{ range ls "/web" }}{{ getv (print "/web/" .) }}{{ end }}`, functions: Confd, want: "A"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		for all, want := range map[bool]string{true: c.want, false: c.unset} {
 			store, agent := newFakeStore(), &deafAgent{remembers: true}
-			o := Options{From: source(t, c.text), Template: Template{Functions: c.functions}, Keep: agent, Memory: filepath.Join(t.TempDir(), "used")}
+			o := Options{From: source(t, c.text), Template: Template{Functions: c.functions}, Keep: agent, KeepsAll: all}
+			o.Memory = filepath.Join(t.TempDir(), "used")
 			store.lease("/web/a", "A", c.mode)
 			s := NewSource(store, o)
 			if _, err := s.Render(t.Context()); err != nil {
@@ -204,10 +211,62 @@ func TestWhatStaysAfterItsExpiry(t *testing.T) {
 				if err != nil {
 					text = []byte(err.Error())
 				}
-				if string(text) != c.want {
-					t.Errorf("%s: got %q, want %q", when, text, c.want)
+				if string(text) != want {
+					t.Errorf("%s, KeepsAll %t, %s: got %q, want %q", name, all, when, text, want)
 				}
 			}
+		}
+	}
+}
+
+// While a change is stopped, the mirror names the kept version among the values of the text that it wants.
+func TestComposedTextKeepsAValueOnlyInItsSafeList(t *testing.T) {
+	t.Parallel()
+	store := newFakeStore()
+	s := NewSource(historyStore{store}, Options{From: source(t, `{{ len (safeLs "web") }} {{ len (ls "web") }}`), Keep: &deafAgent{remembers: true}})
+	store.lease("/web/a", "A", 0)
+	for range 2 {
+		if _, err := s.Render(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		store.write("/web/a", "")
+	}
+	if _, ok, err := s.Compose(t.Context(), s.latest().values()); !ok || err != nil || string(s.composed.Text) != "1 0" {
+		t.Errorf("got %q, %t, %v", s.composed.Text, ok, err)
+	}
+}
+
+func TestRenewedValuesOutsideOfSafeListsAreNamed(t *testing.T) {
+	const plain = `{{ range ls "web" }}{{ .Key }}{{ end }}`
+	for name, c := range map[string]struct {
+		text  string
+		mode  uint16
+		named bool
+	}{
+		"ls":          {text: plain, named: true},
+		"by its name": {text: `{{ keyOrDefault "web/a" "" }}`, named: true},
+		"private":     {text: plain, mode: 0o600},
+		"safeLs":      {text: `{{ range safeLs "web" }}{{ .Key }}{{ end }}`},
+		"beside one":  {text: plain + `{{ len (safeTree "db") }}`},
+	} {
+		file := source(t, c.text)
+		bubble.Test(t, func(t *testing.T) {
+			w := watch(t, Options{From: file, Keep: &deafAgent{}}, "/db/1", "x")
+			store := &absentStore{fakeStore: w.store}
+			expect := func(when string, named bool) {
+				synctest.Wait()
+				if got := w.Unprotected(); (len(got) > 0) != named {
+					t.Errorf("%s, %s: %q are named", name, when, got)
+				}
+			}
+			store.set(Value{Path: "/web/a", Text: "A", Mode: c.mode, ExpiresAt: time.Now().Add(time.Minute)})
+			expect("before the renewal", false)
+			store.mu.Lock()
+			store.report(mirror.Change{File: mirror.File{Path: "/web/a", Version: store.now["/web/a"].Version, Mode: c.mode, Expires: time.Now().Add(time.Hour)}})
+			store.mu.Unlock()
+			expect("after it", c.named)
+			store.write("/web/a", "")
+			expect("after the delete", false)
 		})
 	}
 }
@@ -216,7 +275,7 @@ func TestTextOfAnExpiredValueLeavesTheDisk(t *testing.T) {
 	t.Parallel()
 	for _, why := range []string{"heard", "strict"} {
 		store, agent, state := newFakeStore(), &deafAgent{remembers: true}, t.TempDir()
-		o := Options{From: source(t, backends), Keep: agent, Memory: filepath.Join(state, "used")}
+		o := Options{From: source(t, backends), Keep: agent, KeepsAll: true, Memory: filepath.Join(state, "used")}
 		saved := func() bool {
 			if _, err := NewSource(store, o).Render(t.Context()); err != nil {
 				t.Fatal(err)

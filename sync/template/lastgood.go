@@ -65,7 +65,7 @@ func (s *Source) readForGood(r *rendering, store Reader, candidates []listedValu
 		return
 	}
 	r.forGood = newUsed()
-	reader := newKeepingReader(store, candidates) // silence is not death in these lists either
+	reader := s.keeping(store, candidates) // silence is not death in these lists either
 	for _, key := range r.goodKeys {
 		if prefix, isList := listOf(key); isList {
 			r.forGood.addWholeList(reader, prefix)
@@ -78,9 +78,9 @@ func (s *Source) readForGood(r *rendering, store Reader, candidates []listedValu
 }
 
 // addWholeList records a list, if all of it can be read.
-func (u *Used) addWholeList(store Reader, prefix string) {
+func (u *Used) addWholeList(store *keepingReader, prefix string) {
 	versions := map[string]record.Version{}
-	err := store.List(prefix, true, func(v Value) error {
+	err := store.list(prefix, true, store.wasSafe(prefix), func(v Value) error {
 		if len(versions) >= maxValues {
 			return errTooLarge
 		}

@@ -51,7 +51,7 @@ type placed struct {
 
 func newPlaced(o Options) *placed {
 	p := &placed{fetched: map[record.Version]*rendering{}}
-	book := lease.Options{Strict: o.Keep == nil, Log: o.Log, InUse: func(path string, v record.Version) bool {
+	book := lease.Options{Log: o.Log, InUse: func(path string, v record.Version) bool {
 		in := p.now.Load()
 		return in == nil || in.known[path] == v
 	}}
@@ -93,7 +93,7 @@ func (s *Source) noteLeases(ctx context.Context, r *rendering) {
 		return
 	}
 	in := s.inPlace()
-	extended := s.extendedIn(ctx, r, in)
+	extended, unprotected := s.extendedIn(ctx, r, in), map[string]bool{}
 	for v := range r.Used.read() {
 		if v.ExpiresAt.IsZero() {
 			continue
@@ -101,15 +101,36 @@ func (s *Source) noteLeases(ctx context.Context, r *rendering) {
 		had := in.values[v.Path] // an agent of an earlier release shows each renewal as a new version
 		repeats := had.Expires && had.Version != v.Version && had.Text == v.Text && had.Mode == v.Mode
 		renewed := v.Renewed || repeats || extended[v.Path]
-		s.placed.leases.Note(lease.Lease{Path: v.Path, Version: v.Version, Mode: v.Mode, Expires: v.ExpiresAt, Renewed: renewed})
+		l := lease.Lease{Path: v.Path, Version: v.Version, Mode: v.Mode, Expires: v.ExpiresAt, Renewed: renewed, MayStay: s.keeps(r, v.Path)}
+		if s.placed.leases.Note(l) && !r.Used.hasSafeList() {
+			unprotected[v.Path] = true
+		}
 	}
 	s.placed.leases.Save()
+	if r.err == nil { // else it may not have reached its lists
+		s.mu.Lock()
+		s.unprotected = unprotected
+		s.mu.Unlock()
+	}
 	if r.err == nil && r.file.Version == in.text { // the values may differ, and the mirror may not hear of that
 		s.place(r)
 	}
 	if s.placed.leases.IsEmpty() { // most templates need not keep them
 		r.Used.withTexts, r.Used.withoutTexts = nil, nil
 	}
+}
+
+// keeps reports whether all reads of a path in a rendering would keep a renewed value after its expiry.
+func (s *Source) keeps(r *rendering, path string) bool {
+	return s.o.Keep != nil && (s.o.KeepsAll || r.Used.onlyInSafeLists(path))
+}
+
+// Unprotected returns the paths of the renewed public values of a template that has no safe list, in no order. If they are backends,
+// a network partition empties their list.
+func (s *Source) Unprotected() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.unprotected))
 }
 
 // extendedIn returns the paths of the new public values in the lists of a rendering that have replaced an unexpired one, and expire later.
@@ -138,11 +159,18 @@ func (s *Source) extendedIn(ctx context.Context, r *rendering, in *inputs) map[s
 	return extended
 }
 
-// noteRenewal records a renewal that the watch reports.
-func (p *placed) noteRenewal(f mirror.File) {
-	if !f.Expires.IsZero() {
-		p.leases.Note(lease.Lease{Path: f.Path, Version: f.Version, Mode: f.Mode, Expires: f.Expires, Renewed: true})
-		p.leases.Save()
+// noteRenewal records a renewal that the watch reports after a rendering.
+func (s *Source) noteRenewal(r *rendering, f mirror.File) {
+	if f.Expires.IsZero() {
+		return
+	}
+	l := lease.Lease{Path: f.Path, Version: f.Version, Mode: f.Mode, Expires: f.Expires, Renewed: true, MayStay: s.keeps(r, f.Path)}
+	public := s.placed.leases.Note(l)
+	s.placed.leases.Save()
+	if public && r.err == nil && !r.Used.hasSafeList() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.unprotected[f.Path] = true
 	}
 }
 
@@ -223,8 +251,14 @@ func (s *Source) WithoutExpired(ctx context.Context, expired map[string]time.Tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
+	var kept []listedValue // by safe lists, although the template also reads them in another way
+	for path := range expired {
+		if v := in.values[path]; s.o.Keep != nil && s.placed.leases.IsRenewed(path, v.Version) {
+			kept = append(kept, v)
+		}
+	}
 	next := &rendering{edition: in.edition}
-	next.Result, next.err = s.from(ctx, earlierReader{keepingReader: newKeepingReader(inputReader{in, expired}, nil), templates: templates})
+	next.Result, next.err = s.from(ctx, earlierReader{keepingReader: s.keeping(inputReader{in, expired}, sortListed(kept)), templates: templates})
 	if next.err != nil {
 		return mirror.File{}, next.err
 	}

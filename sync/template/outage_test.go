@@ -66,14 +66,20 @@ func (s *absentStore) set(v Value) {
 
 func TestExpiryWithoutTheStore(t *testing.T) {
 	const rest = ` {{ key "password" }}{{ range ls "web" }} {{ .Value }}{{ end }}`
+	const safe = `{{ range safeLs "web" }} {{ .Value }}{{ end }}`
 	const optional = `{{ keyOrDefault "token" "none" }}`
 	for name, c := range map[string]struct {
 		template, want string
 		strict, stuck  bool
+		unset          bool // only safe lists keep values
 		check          string
 	}{
 		"the value goes":           {template: optional + rest, want: "none secret-two backend"},
 		"strict expiry":            {template: optional + rest, strict: true, want: "none secret-two"},
+		"no safe list":             {template: optional + rest, unset: true, want: "none secret-two"},
+		"a safe list":              {template: optional + safe, unset: true, want: "none backend"},
+		"a safe list and another":  {template: optional + safe + rest, unset: true, want: "none backend secret-two"},
+		"a safe list and a name":   {template: `{{ keyOrDefault "web/a" "none" }}` + safe, unset: true, want: "none backend"},
 		"the template needs it":    {template: `{{ key "token" }}` + rest, want: "secret-one secret-two backend", stuck: true},
 		"another value is unknown": {template: `{{ or (keyOrDefault "token" "") (keyOrDefault "other" "") }}`, want: "secret-one", stuck: true},
 		"a secret is transformed":  {template: optional + ` {{ key "password" | toUpper }}`, want: "secret-one SECRET-TWO", stuck: true},
@@ -91,7 +97,7 @@ func TestExpiryWithoutTheStore(t *testing.T) {
 				runFor := func(d time.Duration) mirror.Status {
 					o := Options{From: from, Path: dir + "/out", Memory: state + "/out.used"}
 					if !c.strict {
-						o.Keep = &deafAgent{}
+						o.Keep, o.KeepsAll = &deafAgent{}, !c.unset
 					}
 					settings := mirror.Options{Prefix: dir, Dir: dir, File: "out", StateDir: state, NoWatch: true}
 					if c.check != "" {
@@ -134,9 +140,11 @@ func TestListedValueThatIsReplacedInTimeOutlastsTheStore(t *testing.T) {
 		after, nextTTL         time.Duration // the second put; 0: there is none
 		mode                   uint16
 		strict, extends, stays bool
+		unset                  bool // only safe lists keep values
 	}{
 		"replaced in time":          {template: list, after: time.Second, nextTTL: ttl, stays: true},
 		"replaced before the start": {template: list, extends: true, stays: true},
+		"no safe list":              {template: list, after: time.Second, nextTTL: ttl, unset: true},
 		"never replaced":            {template: list},
 		"replaced too late":         {template: list, after: ttl + time.Second, nextTTL: ttl},
 		"it expires no later":       {template: list, after: time.Second, nextTTL: ttl - time.Second},
@@ -153,7 +161,7 @@ func TestListedValueThatIsReplacedInTimeOutlastsTheStore(t *testing.T) {
 				start := func() (stop func()) {
 					o := Options{From: from, Path: dir + "/out", Memory: state + "/out.used"}
 					if !c.strict {
-						o.Keep = &deafAgent{}
+						o.Keep, o.KeepsAll = &deafAgent{}, !c.unset
 					}
 					m, err := mirror.New(NewSource(store, o), mirror.Options{Prefix: dir, Dir: dir, File: "out", StateDir: state, NoWatch: true})
 					if err != nil {

@@ -48,6 +48,7 @@ func (r *run) get(key string) (Value, bool, error) {
 		return v, false, nil
 	}
 	r.used.withTexts = append(r.used.withTexts, []Value{v})
+	r.used.noteTimely(v)
 	return v, true, r.take(v)
 }
 
@@ -83,9 +84,21 @@ func (r *run) addMissing(path string) {
 	}
 }
 
+// listStore is Reader.List. A safe list also gets the expired values that stay, see expired.go.
+func (r *run) listStore(prefix string, texts, safe bool, fn func(Value) error) error {
+	r.used.prefixes[prefix] = struct{}{}
+	if safe {
+		r.used.safeLists[prefix] = struct{}{}
+	}
+	if lists, ok := r.from.(keeper); ok {
+		return lists.list(prefix, texts, safe, fn)
+	}
+	return r.from.List(prefix, texts, fn)
+}
+
 // list returns what lies at and below a prefix, in ascending order of the paths. Nothing lies below an empty text: it would come
 // from a name that is not set, and show the whole store.
-func (r *run) list(key string, texts bool) (prefix string, values []Value, err error) {
+func (r *run) list(key string, texts, safe bool) (prefix string, values []Value, err error) {
 	if key == "" {
 		return "", nil, nil
 	}
@@ -93,10 +106,12 @@ func (r *run) list(key string, texts bool) (prefix string, values []Value, err e
 	if err != nil {
 		return prefix, nil, err
 	}
-	r.used.prefixes[prefix] = struct{}{}
-	err = r.from.List(prefix, texts, func(v Value) error {
+	err = r.listStore(prefix, texts, safe, func(v Value) error {
 		if record.Reserved(v.Path) {
 			return nil
+		}
+		if !safe {
+			r.used.noteTimely(v)
 		}
 		if len(values) == cap(values) {
 			values = slices.Grow(values, len(values)) // append would grow a long list by a quarter at a time
@@ -143,6 +158,9 @@ type Used struct {
 	withTexts, withoutTexts [][]Value // the results of all reads
 	readFailed              bool      // the store has refused one, or has not answered
 
+	safeLists map[string]struct{} // the prefixes of safeLs and safeTree
+	timely    map[string]struct{} // the paths with a TTL that were read in any other way
+
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
 	variables map[string]struct{} // those of the environment that are set, and that the template reads or names
@@ -160,7 +178,23 @@ func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
 		unread: map[string]struct{}{}, named: mirror.Values{}, variables: map[string]struct{}{},
+		safeLists: map[string]struct{}{}, timely: map[string]struct{}{},
 	}
+}
+
+// noteTimely records that a value was read in a way that lets it expire on time.
+func (u *Used) noteTimely(v Value) {
+	if v.Expires {
+		u.timely[v.Path] = struct{}{}
+	}
+}
+
+func (u *Used) hasSafeList() bool { return len(u.safeLists) > 0 }
+
+// onlyInSafeLists reports whether safeLs or safeTree have read a path with a TTL, and no other function has.
+func (u *Used) onlyInSafeLists(path string) bool {
+	_, timely := u.timely[path]
+	return !timely && isBelow(path, u.safeLists)
 }
 
 // add records values that were listed.
@@ -209,9 +243,12 @@ func (u *Used) readAny() bool {
 }
 
 // listed reports whether the rendering has listed a prefix that covers a path.
-func (u *Used) listed(path string) bool {
+func (u *Used) listed(path string) bool { return isBelow(path, u.prefixes) }
+
+// isBelow reports whether one of some prefixes covers a path.
+func isBelow(path string, prefixes map[string]struct{}) bool {
 	for prefix := range record.Prefixes(path) {
-		if _, ok := u.prefixes[prefix]; ok {
+		if _, ok := prefixes[prefix]; ok {
 			return true
 		}
 	}

@@ -57,8 +57,10 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
-	// Keep says which expired values stay in the lists for now, see expired.go. If it is nil, none do.
+	// Keep says which expired values stay in the lists of safeLs and safeTree for now, see expired.go. If it is nil, none do.
 	Keep KeepRule
+	// KeepsAll extends Keep to every list. While the store cannot be read, renewed values that are read by name stay too.
+	KeepsAll bool
 	// Once says that the caller renders now, and does not follow. So its files are complete, even if they are open or empty.
 	Once bool
 	// Log gets errors that do not stop a rendering; nil: they are not logged.
@@ -94,7 +96,8 @@ type Source struct {
 	memory   memory     // of the last text
 	accepted bool       // it may go, whatever the reason
 
-	altered map[string]bool // see Altered; it needs mu, too
+	altered     map[string]bool // see Altered; it needs mu, too
+	unprotected map[string]bool // see Unprotected; it needs mu, too
 }
 
 // Path returns the file that is rendered.
@@ -105,7 +108,7 @@ func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
-		superseded: openSuperseded(o.Memory), placed: newPlaced(o), fails: pause.NewSignal(),
+		superseded: openSuperseded(o.Memory), placed: newPlaced(o), fails: pause.NewSignal(), unprotected: map[string]bool{},
 	}
 }
 
@@ -173,7 +176,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 		denied := s.denialsOf(r)
 		r, read := s.noting(denied)
 		next = &rendering{}
-		lists := newKeepingReader(r, candidates)
+		lists := s.keeping(r, candidates)
 		next.Result, next.err = s.from(limited, lists)
 		next.listed, next.added = lists.result()
 		if next.err == nil {

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -106,13 +107,17 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := make(chan error, 1)
-	var last mirror.Change // of that write; set before errChanged
+	var last mirror.Change                                  // of that write; set before errChanged
+	failing := r.failure() != nil || r.denials.first != nil // it is tried again: there may be no watch to say that a right is back
 	readAny := r.Used.readAny() || r.tried.readAny() || r.forGood.readAny()
 	if readAny { // else the store would deny the watch; what failed is tried again anyway
 		prefix := common(r.paths)
 		watching.Go(func() {
 			concerned := false
 			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
+				if c.Rights && !failing { // no other event says that an empty list, or a path without a value, may not be read any more
+					return cmp.Or(reached(c), errChanged)
+				}
 				if c.Path == "" {
 					return reached(c)
 				}
@@ -123,7 +128,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				renewal := !c.Deleted && c.Version == used
 				if renewal {
 					s.expiring.noteRenewal(c.Path)
-					s.placed.noteRenewal(c.File)
+					s.noteRenewal(r, c.File)
 				}
 				staysOut := !c.Deleted && (c.Version == r.held[c.Path] || c.Version == r.tried.versions[c.Path])
 				concerned = concerned || uses && !renewal && !staysOut
@@ -147,7 +152,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		askKeep = time.After(askAfter)
 	}
 	good := r.good
-	polls := r.failure() != nil || r.denials.first != nil // a right comes back without an event
+	polls := failing
 	for {
 		s.work.Allow(pollEvery)
 		select {

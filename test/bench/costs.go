@@ -112,7 +112,7 @@ func renewals(count int) func(string, sizes, results) error {
 		c := newChanger(dir, func(word string) error { return from.Put("/m/"+hot, word) })
 		list := filepath.Join(dir, "list")
 		check(os.Mkdir(list, 0o755))
-		reconfigure(to, templateOfM(c, list, ""))
+		reconfigure(to, templateOfM(c, list, "strict_expiry: false"))
 		to.Must("reload")
 		c.write()
 		c.await(1)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,7 @@ type reader struct {
 	line     string // of that process
 	template bool   // it renders $OUT/text; other readers have a file for each value
 	only     string // the name of its one value; empty: it has all
+	keeps    bool   // renewed public values outlast their expiry while it lacks its source
 }
 
 // The units of a group run the same commands as others, with {self} and a template from the store.
@@ -53,6 +55,9 @@ var readers = []reader{
 	{name: "single-file", line: "mirror /vault/token $OUT/token", only: "token"},
 	{name: "swap", line: "mirror /vault $OUT --swap directory"},
 	{name: "template-service", line: "render $TEMPLATE $OUT/text --follow", template: true},
+	{name: "strict-template", line: "render $TEMPLATE $OUT/text --follow --strict-expiry", template: true},
+	{name: "lenient-template", line: "render $TEMPLATE $OUT/text --follow --strict-expiry=false", template: true, keeps: true},
+	{name: "lenient-mirror", line: "mirror /vault $OUT --strict-expiry=false", keeps: true},
 	{name: "group-mirror-{self}", line: "mirror /vault $OUT"},
 	{name: "group-template-{self}", line: "render /app/template $OUT/text --follow --from-store", template: true},
 	{name: "remote-mirror", line: "mirror /vault $OUT --server unix:/remote"},
@@ -83,6 +88,7 @@ func expireWithoutSource(v *vault) {
 	v.put("token --mode 0600 --ttl 2m")
 	v.put("backend --ttl 20s")
 	time.Sleep(5 * time.Second)
+	v.expectUnsetExpiry("agent-template", "group-mirror-", "group-template-", "mirror-service", "swap", "template-service")
 	began := time.Now()
 	v.stopAgent()
 	if v.restarts {
@@ -93,10 +99,27 @@ func expireWithoutSource(v *vault) {
 	time.Sleep(29*time.Second - time.Since(began))
 	v.expectNow(ownProcess, "backend grant password token") // the agent may only be restarting
 	time.Sleep(10 * time.Second)
-	v.expectNow(ownProcess, "backend password token")
-	v.expect(ownProcess, "backend password")
+	keeps := func(r reader) bool { return r.keeps }
+	drops := func(r reader) bool { return ownProcess(r) && !r.keeps }
+	v.expectNow(keeps, "backend password token")
+	v.expectNow(drops, "password token")
+	v.expect(keeps, "backend password")
+	v.expect(drops, "password")
 	v.startAgent()
 	v.expect(anyReader, "password")
+	time.Sleep(5 * time.Second)
+	v.expectUnsetExpiry()
+}
+
+// expectUnsetExpiry requires the alarm about the backend for the readers with these names, and no others.
+func (v *vault) expectUnsetExpiry(names ...string) {
+	v.t.Helper()
+	status := v.subject.try("status").stdout
+	alarms := strings.Join(regexp.MustCompile(`.*renewed values \(/vault/backend\).*strict_expiry.*`).FindAllString(status, -1), "\n")
+	missing := slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(alarms, name) })
+	if missing || strings.Count(alarms, "renewed values") != len(names) {
+		v.t.Errorf("want the alarm for %q:\n%s", names, status)
+	}
 }
 
 func loseRight(v *vault) {

@@ -43,8 +43,8 @@ func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings any) {
 	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "with --service, do not ask before the service loses a mode, an owner or a check")
 	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "conflict-copy", "drift")
-	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "strict-expiry")
-	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete")
+	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter")
+	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete", "strict-expiry")
 	cli.GroupFlags(cmd, "commands", "check", "check-in-place", "on-change", "rollback", "probe", "command-timeout", "debounce", "splay", "triggers-dir")
 	cli.GroupFlags(cmd, "waves", "waves", "hold", "share-output", "restart-lock")
 	cli.GroupFlags(cmd, "containers and your own units", "state-dir", "sign-off")
@@ -74,6 +74,8 @@ func settingFlag(env *cli.Env, cmd *cobra.Command, tag reflect.StructTag, to any
 		cli.DurationVar(fl, (*time.Duration)(to), name, usage)
 	case *config.Share:
 		fl.TextVar(to, name, *to, usage)
+	case *config.Choice:
+		fl.VarPF((*choice)(to), name, "", usage).NoOptDefVal = "true"
 	case *config.FileMode:
 		fl.Var((*fileMode)(to), name, usage)
 	case *config.DebounceConfig:
@@ -186,6 +188,15 @@ func (d *debounce) String() string {
 func (d *debounce) Set(text string) error { return (*config.DebounceConfig)(d).Set(text) }
 
 func (d *debounce) Type() string { return "debounce" }
+
+// choice is a boolean flag that also knows whether it was given.
+type choice config.Choice
+
+func (c *choice) String() string { return config.Choice(*c).String() }
+
+func (c *choice) Set(text string) error { return (*config.Choice)(c).UnmarshalText([]byte(text)) }
+
+func (c *choice) Type() string { return "bool" }
 
 // fileMode is a flag with permission bits, such as 0640. Zero means that none are given.
 type fileMode uint32
