@@ -3,6 +3,7 @@ package convert
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"syncagent/configs/usertext"
@@ -40,7 +41,7 @@ func readEnv(p *pairs) error {
 		if head == nil {
 			return errorf("line %d: want NAME=VALUE", n)
 		}
-		if severalWords.MatchString(line) {
+		if !isQuoted(line[len(head[0]):]) && severalWords.MatchString(line) {
 			return errorf("line %d: for a shell the value of %s ends before the end of the line; put it into quotation marks", n, head[1])
 		}
 		value, rest, err := envValue(head[3], text[len(head[0]):])
@@ -66,25 +67,60 @@ func readEnv(p *pairs) error {
 
 // envValue takes a value off the front of a text, with the end of its line. Blanks stood before it.
 func envValue(blanks, text string) (value, rest string, err error) {
-	if text == "" || text[0] != '"' && text[0] != '\'' {
+	if !isQuoted(text) {
 		value, rest, _ = strings.Cut(text, "\n")
 		value = strings.TrimSpace(value)
 		return value, rest, plainValue(blanks + value)
 	}
-	end := closing(text)
-	if end < 0 {
+	parts, after := quotedParts(text)
+	if isQuoted(after) {
 		return "", "", errors.New("has no closing quotation mark")
 	}
-	after, rest, _ := strings.Cut(text[end+1:], "\n")
+	after, rest, _ = strings.Cut(after, "\n")
 	after = strings.TrimSpace(after)
 	if after != "" && after[0] != '#' {
-		return "", "", errors.New("there is more after the closing quotation mark")
+		return "", "", errors.New("has more after the closing quotation mark")
 	}
-	value = text[1:end]
-	if text[0] == '"' {
-		value, err = unescape(value)
+	for i, part := range parts {
+		parts[i], err = unquote(part)
+		if err != nil {
+			return "", "", err
+		}
 	}
-	return value, rest, err
+	return strings.Join(parts, ""), rest, nil
+}
+
+func isQuoted(text string) bool { return strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "'") }
+
+// apostrophe stands between two parts in single quotes, as bash writes it.
+const apostrophe = `\'`
+
+// quotedParts takes adjacent parts in quotation marks off the front of a text, such as those of 'Ann'"'"'s shop'. Shells and systemd
+// join them to one value.
+func quotedParts(text string) (parts []string, rest string) {
+	for {
+		size := 0
+		if isQuoted(text) {
+			size = closing(text) + 1
+		} else if strings.HasPrefix(text, apostrophe) {
+			size = len(apostrophe)
+		}
+		if size == 0 {
+			return parts, text
+		}
+		parts, text = append(parts, text[:size]), text[size:]
+	}
+}
+
+// unquote returns the text of one of quotedParts.
+func unquote(part string) (string, error) {
+	switch part[0] {
+	case '"':
+		return unescape(part[1 : len(part)-1])
+	case '\'':
+		return part[1 : len(part)-1], nil
+	}
+	return "'", nil
 }
 
 // escapedInQuotes matches what a backslash protects between double quotation marks.
@@ -101,7 +137,7 @@ func shellDiffers(exported bool, blanks, written string) string {
 		return ""
 	case blanks != "":
 		return "allows no blanks around the ="
-	case written[0] != '"' && written[0] != '\'':
+	case !isQuoted(written):
 		if written[0] == '~' || strings.Contains(written, ":~") {
 			return "would replace its ~ by a home directory" + asItIs
 		}
@@ -116,13 +152,12 @@ func shellDiffers(exported bool, blanks, written string) string {
 		}
 		return ""
 	}
-	end := closing(written)
-	unprotected := escapedInQuotes.ReplaceAllString(written[1:end], " ")
+	parts, after := quotedParts(written)
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part[0] != '"' })
+	unprotected := escapedInQuotes.ReplaceAllString(strings.Join(parts, ""), " ")
 	switch {
-	case strings.HasPrefix(written[end+1:], "#"):
+	case strings.HasPrefix(after, "#"):
 		return "would add what follows the closing quotation mark"
-	case written[0] == '\'':
-		return ""
 	case strings.Contains(unprotected, "`"), expansion.MatchString(unprotected), strings.Contains(unprotected, "$["):
 		return "would replace a command or variable in it" + asItIs
 	case strings.Contains(unprotected, `\n`):
