@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"unicode/utf8"
+
+	"syncagent/internal/yamltext"
 )
 
 // Change is a line of a batch, and of what export writes. A nil pointer is an absent field, not an empty one.
@@ -37,11 +39,29 @@ func ParseChange(line []byte) (c Change, err error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return c, errorf("more than one JSON object")
 	}
-	if c.Value != nil && strings.ContainsRune(*c.Value, utf8.RuneError) &&
-		!bytes.ContainsRune(line, utf8.RuneError) && !bytes.Contains(bytes.ToLower(line), []byte(`\ufffd`)) {
+	if hasHalfCharacter(line) {
 		return c, errorf("a \\u escape that stands for no character").WithHint("use value_base64 for binary values")
 	}
 	return c, nil
+}
+
+// hasHalfCharacter reports whether valid JSON has an escape that encoding/json would turn into U+FFFD.
+func hasHalfCharacter(text []byte) bool {
+	return bytes.Contains(text, []byte(`\u`)) && yamltext.HalfCharacter(string(text)) >= 0 // most texts need no copy
+}
+
+var errNotUTF8 = errorf("it is not valid UTF-8, as JSON must be").
+	WithHint("export it again without changing its encoding, or convert it: iconv -f ENCODING -t UTF-8")
+
+// checkUnicode returns an error if decoding valid JSON would replace a part of it by U+FFFD.
+func checkUnicode(text []byte) error {
+	if !utf8.Valid(text) {
+		return errNotUTF8
+	}
+	if hasHalfCharacter(text) {
+		return errorf("it has a \\u escape that stands for no character")
+	}
+	return nil
 }
 
 // explainJSON describes a mistake in a line without quoting the line, which may hold a secret.

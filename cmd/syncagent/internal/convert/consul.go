@@ -2,6 +2,7 @@ package convert
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"strings"
 	"unicode"
@@ -20,11 +21,11 @@ func readConsul(p *pairs) error {
 	return p.documents('[', "the array that consul kv export writes", func(d *json.Decoder) error {
 		for d.More() {
 			var one struct {
-				Key       *string `json:"key"`
-				Flags     *uint64 `json:"flags"`
-				Value     []byte  `json:"value"`
-				Namespace string  `json:"namespace"`
-				Partition string  `json:"partition"`
+				Key       *exactText `json:"key"`
+				Flags     *uint64    `json:"flags"`
+				Value     []byte     `json:"value"`
+				Namespace string     `json:"namespace"`
+				Partition string     `json:"partition"`
 			}
 			err := d.Decode(&one)
 			switch {
@@ -39,19 +40,27 @@ func readConsul(p *pairs) error {
 						"\n" + `if they are base64: jq -c '.[] | {op: "put", path: .key, value_base64: (.value // "")}' FILE | syncagent import - PREFIX`)
 			case err != nil:
 				return badJSON(d, err)
-			case strings.HasSuffix(*one.Key, "/") && len(one.Value) == 0:
+			case strings.HasSuffix(string(*one.Key), "/") && len(one.Value) == 0:
 				continue
 			}
 			of := "Consul"
 			if one.Namespace+one.Partition != "" {
 				of = "the namespace " + strings.TrimPrefix(one.Partition+"/"+one.Namespace, "/")
 			}
-			if err := p.add(*one.Key, of, one.Value); err != nil {
+			if err := p.add(string(*one.Key), of, one.Value); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// exactText is a string of JSON that must not get U+FFFD in place of an escape.
+type exactText string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *exactText) UnmarshalJSON(text []byte) error {
+	return cmp.Or(checkUnicode(text), json.Unmarshal(text, (*string)(t)))
 }
 
 // isText reports whether a value is readable text.

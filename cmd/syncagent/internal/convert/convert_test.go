@@ -40,7 +40,7 @@ func TestEveryValueIsRead(t *testing.T) {
 		{"list without kinds", "", `{"apiVersion":"v1","kind":"SecretList","items":[{"metadata":{"name":"a"},"data":{"x":"MQ=="}}]}`, "a/x=1*;"},
 		{"stringData before data", "", `{"apiVersion":"v1","kind":"Secret","data":{"x":"MQ=="},"stringData":{"x":"2"}}`, "x=2*;"},
 		{"the same twice", "", `[{"key":"a","flags":0,"value":"MQ=="}][{"key":"a","flags":0,"value":"MQ=="}]`, "a=1;"},
-		{"null of Vault", "", `{"lease_duration":0,"data":{"a":null,"b":{"c": [1, 2]}}}`, `a=null*;b={"c":[1,2]}*;`},
+		{"null of Vault", "", `{"lease_duration":0,"data":{"a":null,"b":{"c": [1, 2]}}}`, `a=*;b={"c":[1,2]}*;`},
 		{"the last line of an env file", "env", "A=y\nA=x\nB=#fff\n", "A=x;B=#fff;"},
 		{"names in YAML", "yaml", "db:\n  host: db1\n  port: 5432\nversion: 1.10\nempty:\nhosts: [a, 1.10, {b: true}]\n", `db/host=db1;db/port=5432;empty=;hosts=["a",1.10,{"b":true}];version=1.10;`},
 		{"merge keys", "yaml", "a: &a {p: 1, h: x}\nb: &b {p: 2, q: 3}\nc: {p: 9, <<: [*a, *b]}\nd: {<<: [*b, *a]}\n", "a/h=x;a/p=1;b/p=2;b/q=3;c/h=x;c/p=9;c/q=3;d/h=x;d/p=2;d/q=3;"},

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v2"
@@ -31,6 +32,37 @@ type kubeObject struct {
 	Data       map[string]string `json:"data" yaml:"data"`
 	StringData map[string]string `json:"stringData" yaml:"stringData"` // of a Secret that was not applied yet
 	BinaryData map[string]string `json:"binaryData" yaml:"binaryData"` // of a ConfigMap
+
+	others []string // the names of its other fields
+}
+
+// harmlessFields are the fields of a Secret or ConfigMap that hold no values.
+var harmlessFields = []string{"apiVersion", "kind", "metadata", "type", "immutable", "status"}
+
+// valueFields are those that do, by kind.
+var valueFields = map[string][]string{"Secret": {"data", "stringData"}, "ConfigMap": {"data", "binaryData"}}
+
+// checkFields returns an error if the object has a field whose values would be left out, such as a misspelt stringData.
+func (o *kubeObject) checkFields(of string) error {
+	names := slices.Clone(o.others)
+	for name, values := range map[string]map[string]string{"stringData": o.StringData, "binaryData": o.BinaryData} {
+		if len(values) > 0 {
+			names = append(names, name)
+		}
+	}
+	for _, name := range valueFields[o.Kind] {
+		if _, indented := o.Metadata.Rest[name]; indented {
+			names = append(names, "metadata."+name)
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return slices.Contains(harmlessFields, name) || slices.Contains(valueFields[o.Kind], name)
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return errorf("%s %s: a %s has no field %s", o.Kind, of, o.Kind, slices.Min(names)).
+		WithHint("its values belong in %s; correct the name or the indentation", strings.Join(valueFields[o.Kind], " or "))
 }
 
 type kubeMeta struct {
@@ -45,6 +77,24 @@ type unread struct{}
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (*unread) UnmarshalYAML(func(any) error) error { return checkMemory() }
 
+// UnmarshalJSON implements json.Unmarshaler.
+func (*unread) UnmarshalJSON([]byte) error { return checkMemory() }
+
+// fromJSON reads the document from JSON.
+func (o *kubeDocument) fromJSON(text []byte) error {
+	if err := json.Unmarshal(text, o); err != nil {
+		return err
+	}
+	return json.Unmarshal(text, &o.Rest) // all fields, by their exact names
+}
+
+// object returns the document as one object.
+func (o *kubeDocument) object() *kubeObject {
+	object := o.kubeObject
+	object.others = slices.Collect(maps.Keys(o.Rest))
+	return &object
+}
+
 // kubeItem is an object in a list. Even an empty one takes memory, and the decoders make all of them in one call.
 type kubeItem struct{ object *kubeObject } // nil for null
 
@@ -52,13 +102,16 @@ type kubeItem struct{ object *kubeObject } // nil for null
 func (i *kubeItem) UnmarshalYAML(decode func(any) error) error {
 	var all kubeDocument // for its Rest
 	err := decode(&all)
-	i.object = new(all.kubeObject)
+	i.object = all.object()
 	return cmp.Or(err, checkMemory())
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (i *kubeItem) UnmarshalJSON(text []byte) error {
-	return cmp.Or(json.Unmarshal(text, &i.object), checkMemory())
+	var all kubeDocument
+	err := all.fromJSON(text)
+	i.object = all.object()
+	return cmp.Or(err, checkMemory())
 }
 
 var (
@@ -120,7 +173,11 @@ func kubeObjects(text []byte) (objects []*kubeObject, list bool, err error) {
 	for {
 		var o kubeDocument
 		if isJSON {
-			err = fromJSON.Decode(&o)
+			var document json.RawMessage
+			err = fromJSON.Decode(&document)
+			if err == nil {
+				err = cmp.Or(checkUnicode(document), o.fromJSON(document))
+			}
 		} else {
 			err = fromYAML.Decode(&o)
 		}
@@ -149,7 +206,9 @@ func kubeObjects(text []byte) (objects []*kubeObject, list bool, err error) {
 				}
 			}
 		case o.Kind != "":
-			objects = append(objects, &o.kubeObject)
+			objects = append(objects, o.object())
+		case len(o.Data)+len(o.StringData)+len(o.BinaryData) > 0:
+			return nil, false, errorf("an object of Kubernetes has values, but no kind").WithHint("add kind: Secret, or kind: ConfigMap")
 		}
 	}
 }
@@ -182,6 +241,6 @@ func (p *pairs) object(o *kubeObject, below string) error {
 			return err
 		}
 	}
-	maps.Copy(values, plain) // as the API does, stringData counts before data
-	return p.addAll(below, "the "+o.Kind+" "+of, values)
+	maps.Copy(values, plain)                                                        // as the API does, stringData counts before data
+	return cmp.Or(p.addAll(below, "the "+o.Kind+" "+of, values), o.checkFields(of)) // SOPS adds a field, and has a better hint
 }

@@ -10,6 +10,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/transform"
 )
 
 // maxPair bounds the text of a single value. Consul takes values up to 512 KiB, etcd up to 1.5 MiB.
@@ -126,7 +129,7 @@ func (p *pairs) text() ([]byte, error) {
 
 // documents reads one or more JSON documents that begin with the same bracket.
 func (p *pairs) documents(begin json.Delim, want string, one func(*json.Decoder) error) error {
-	d := json.NewDecoder(p)
+	d := json.NewDecoder(transform.NewReader(p, encoding.UTF8Validator))
 	for n := 0; ; n++ {
 		t, err := d.Token()
 		if errors.Is(err, io.EOF) && n > 0 {
@@ -150,6 +153,8 @@ func badJSON(d *json.Decoder, err error) error {
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return errorf("it is cut off")
+	case errors.Is(err, encoding.ErrInvalidUTF8):
+		return errNotUTF8
 	case syntax:
 		return errorf("not JSON, after byte %d", d.InputOffset())
 	case badValue(err):

@@ -8,7 +8,7 @@ import (
 func isVault(s *start) bool { return s.has("lease_duration") && s.has("data") }
 
 // readVault reads what `vault kv get -format=json` writes. Version 2 of that engine has the values one level deeper. Values that are not
-// strings are stored as JSON.
+// strings are stored as JSON, and null as an empty value.
 func readVault(p *pairs) error {
 	text, err := p.text()
 	if err != nil {
@@ -25,6 +25,9 @@ func readVault(p *pairs) error {
 		return errorf("it has several secrets of Vault, which do not say their paths").
 			WithHint("import each below its own prefix: vault kv get -format=json PATH | syncagent import - PREFIX")
 	}
+	if err := checkUnicode(text[:d.InputOffset()]); err != nil {
+		return err
+	}
 	if r.Data["current_version"] != nil && r.Data["versions"] != nil {
 		return errorf("it has the metadata of a secret, and no value").WithHint("use `vault kv get -format=json` without metadata")
 	}
@@ -40,10 +43,10 @@ func readVault(p *pairs) error {
 	}
 	values := map[string]string{}
 	for name, value := range raw {
-		var s *string
+		var s string // null leaves it empty
 		var compact bytes.Buffer
-		if json.Unmarshal(value, &s) == nil && s != nil {
-			values[name] = *s
+		if json.Unmarshal(value, &s) == nil {
+			values[name] = s
 		} else if err := json.Compact(&compact, value); err == nil {
 			values[name] = compact.String()
 		}
