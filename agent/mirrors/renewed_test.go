@@ -120,10 +120,12 @@ func TestG14_DeleteOfABackendWaitsWithTheRestOfItsWrite(t *testing.T) {
 	}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true})
 }
 
+// A template that lets the value expire on time has to record each renewal, for a restart.
 func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
+		h.keeps = true
 		w.register("backend", "good")
 		w.boot(h)
 		w.renewFor(simSettle / 2) // until the keeper has recorded that the template runs

@@ -206,6 +206,10 @@ func (s *Source) place(r *rendering) {
 			}
 		}
 		in.findLeased(p.leases)
+		in.leased = slices.DeleteFunc(in.leased, func(v Value) bool { // it has expired already, and only safe lists still have it
+			_, kept := findListed(r.added, v.Path)
+			return kept
+		})
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
