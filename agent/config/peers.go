@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -26,6 +27,7 @@ var foreignSettings = []foreignSetting{
 	{"destination", "destination", ""},
 	{"dest", "destination", ""},
 	{"prefix", "prefix", ""},
+	{"keys", "keys", ""},
 	{"left_delimiter", "left_delimiter", ""},
 	{"right_delimiter", "right_delimiter", ""},
 	{"perms", "file_mode", ""},
@@ -44,7 +46,6 @@ var foreignSettings = []foreignSetting{
 	{"min_reload_interval", "", "debounce joins changes that come together, up to its max"},
 	{"exec", "", "on_change has its command and timeout; the rest has no counterpart"},
 	{"backup", "", "rollback: true restores the old file if on_change fails; what was there before the first change is kept for 30 days"},
-	{"keys", "", "a template follows what it reads, and sees everything below prefix"},
 	{"output_format", "", "let check look at the file, as in: jq . $SYNCAGENT_STAGED/NAME"},
 	{"create_dest_dirs", "", "missing directories are always made"},
 	{"error_on_missing_key", "", "a missing value always holds the file back"},
@@ -95,9 +96,9 @@ func templateEntry(t block) string {
 	var lines, notes []string
 	added := map[string]bool{}
 	add := func(field string, v any) {
-		b, err := json.Marshal(v)
+		text, err := plainJSON(v)
 		if err == nil {
-			lines = append(lines, field+": "+strings.NewReplacer(`\u003c`, "<", `\u003e`, ">", `\u0026`, "&").Replace(string(b)))
+			lines = append(lines, field+": "+string(text))
 		}
 	}
 	destination, ok := t["destination"].(string)
@@ -129,6 +130,15 @@ func templateEntry(t block) string {
 		}
 	}
 	return "  - " + strings.Join(append(lines, notes...), "\n    ") + "\n"
+}
+
+// plainJSON returns a value as JSON, with only the escapes that are needed.
+func plainJSON(v any) ([]byte, error) {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSpace(text.Bytes()), err
 }
 
 // isEmpty reports whether a foreign setting is an empty text or list, which both programs treat as not set.

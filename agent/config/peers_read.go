@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,13 +13,16 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/parser"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/nesting"
+	"syncagent/internal/yamltext"
 	"syncagent/sync/template"
 )
 
@@ -139,12 +143,9 @@ func (c *foreignConfig) readConsul(name string, text []byte) error {
 	if err := nesting.Check(string(text)); err != nil {
 		return err
 	}
-	all := block{}
-	if err := hcl.Decode(&all, string(text)); err != nil {
-		if at, ok := errors.AsType[*parser.PosError](err); ok {
-			return fmt.Errorf("line %d is not valid HCL", at.Pos.Line)
-		}
-		return errors.New("it is not a configuration of consul-template") // the error may quote a token for Consul
+	all, err := parseHCL(text)
+	if err != nil {
+		return err
 	}
 	if templates, ok := all["template"].([]block); ok {
 		c.consul = append(c.consul, templates...)
@@ -156,6 +157,42 @@ func (c *foreignConfig) readConsul(name string, text []byte) error {
 	delete(all, "default_delimiters")
 	c.leaveOutSettings(name, all)
 	return nil
+}
+
+// errNotConsul stands for the errors of the HCL library, which may quote a token for Consul.
+var errNotConsul = errors.New("it is not a configuration of consul-template")
+
+// parseHCL reads HCL, or its form in JSON.
+func parseHCL(text []byte) (all block, err error) {
+	if json.Valid(text) {
+		if !utf8.Valid(text) || yamltext.HalfCharacter(string(text)) >= 0 {
+			return nil, errors.New("it is not valid UTF-8")
+		}
+		text = []byte(jsonString.ReplaceAllStringFunc(string(text), withPlainEscapes))
+	}
+	defer func() {
+		if recover() != nil { // the library panics at an escape or a number that it cannot read
+			all, err = nil, errNotConsul
+		}
+	}()
+	all = block{}
+	if err := hcl.Decode(&all, string(text)); err != nil {
+		if at, ok := errors.AsType[*parser.PosError](err); ok {
+			return nil, fmt.Errorf("line %d is not valid HCL", at.Pos.Line)
+		}
+		return nil, errNotConsul
+	}
+	return all, nil
+}
+
+var jsonString = lazyregexp.New(`"([^"\\]|\\.)*"`)
+
+// withPlainEscapes returns a valid string of JSON without the escapes that the HCL library cannot read: \/ and surrogate pairs.
+func withPlainEscapes(quoted string) string {
+	var s string
+	_ = json.Unmarshal([]byte(quoted), &s) // it is valid
+	plain, _ := plainJSON(s)               // a string always encodes
+	return string(plain)
 }
 
 // lastBlock returns the block that counts if HCL has several of one name, or nil.
@@ -240,11 +277,39 @@ func (c *foreignConfig) readConfd(name string, text []byte) error {
 	if src, ok := t["src"].(string); ok && !filepath.IsAbs(src) {
 		t["src"] = filepath.Join(dir, "templates", src)
 	}
+	t["keys"], err = confdKeys(t["keys"])
+	if err != nil {
+		return err
+	}
 	t["functions"] = string(template.Confd)
 	c.confd = append(c.confd, t)
 	delete(all, "template")
 	c.leaveOutSettings(name, all)
 	return nil
+}
+
+// confdKeys returns the keys of a resource as the setting keys has them; none if they cover everything.
+func confdKeys(setting any) ([]any, error) {
+	list, isList := setting.([]any)
+	if setting != nil && !isList {
+		return nil, errors.New(`keys: want a list such as ["/web"]`)
+	}
+	keys := make([]any, len(list))
+	for i, item := range list {
+		text, isText := item.(string)
+		if !isText {
+			return nil, errors.New(`keys: want a list such as ["/web"]`)
+		}
+		key := path.Join("/", strings.TrimSuffix(text, "/*"))
+		if key == "/" {
+			return nil, nil
+		}
+		if err := checkKey(key); err != nil {
+			return nil, fmt.Errorf("keys: %w", err)
+		}
+		keys[i] = key
+	}
+	return keys, nil
 }
 
 // confdDir returns the directory of confd for a resource: the one above conf.d, or else above the resource's own directory.

@@ -36,7 +36,7 @@ template {
 		}
 	}
 	text, err := PeerTemplates(dir)
-	if err != nil || !strings.Contains(text, "# backup: ") || !strings.Contains(text, "# keys: ") || strings.Contains(text, "made-up") {
+	if err != nil || !strings.Contains(text, "# backup: ") || strings.Contains(text, "made-up") {
 		t.Fatal(text, err)
 	}
 	c, err := parse("/etc/syncagent/syncagent.yaml", []byte(text), noEnv, nil)
@@ -53,10 +53,39 @@ template {
 	if d.Source != filepath.Join(dir, "templates/c.tmpl") || d.Owner != "7" || !strings.Contains(d.Check[0], `c -t "$staged"`) || d.Functions != "confd" {
 		t.Errorf("%+v", d)
 	}
+	if len(d.Keys) != 1 || d.Keys[0] != "/c" {
+		t.Errorf("the keys are %q", d.Keys)
+	}
 	_, err = parse("/x.yaml", []byte("templates:\n  - {source: /t, destination: /etc/a/a, perms: 0600, backup: true}\n"), noEnv, nil)
 	for _, want := range []string{`"perms": write file_mode`, `"backup": leave it out: rollback`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %s in %v", want, err)
+		}
+	}
+}
+
+func TestPeerTextsAreConvertedOrRefused(t *testing.T) {
+	const confd, consul = "[template]\nsrc = 'a'\ndest = '/etc/a'\nkeys = ", `{"template": [{"source": "/t", "destination": "/etc/a", "command": `
+	for _, c := range []struct{ file, text, want string }{
+		{"a.toml", confd + `["web/", "/db/*"]`, `keys: ["/web","/db"]`},
+		{"a.toml", confd + `["/web", "/"]`, "destination: \"/etc/a\"\n    functions"},
+		{"a.toml", confd + `["/env/*/web"]`, "without wildcards"},
+		{"a.toml", confd + `"/web"`, "want a list"},
+		{"a.json", consul + `"\/bin\/echo \ud83d\ude80 \\u003c \u003c"}]}`, "on_change: \"/bin/echo \U0001f680 \\\\u003c <\""},
+		{"a.json", consul + `"\ud83d"}]}`, "not valid UTF-8"},
+		{"a.json", consul + "\"caf\xe9\"}]}", "not valid UTF-8"},
+		{"a.hcl", `template { command = "\777" }`, "a.hcl: "},
+	} {
+		file := filepath.Join(t.TempDir(), c.file)
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := PeerTemplates(file)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.text, got, c.want)
 		}
 	}
 }

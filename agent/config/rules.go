@@ -18,7 +18,7 @@ import (
 // these say what must hold for a setting, whether it stands in the file, in flags or in the services file:
 //
 //	required    it must be set; on the command line it is an argument
-//	is          what else its value is, see check.value: command, pattern, user, group, timeout, splay, waves or lock
+//	is          what else its value is, see check.value: command, pattern, key, user, group, timeout, splay, waves or lock
 //	modes       the modes of a mirror in which it has a meaning
 //	needs       settings of which one must be set, too
 //	conflicts   a setting that must not be set
@@ -176,6 +176,12 @@ func (k *check) list(e entry, is, key string, list []string) {
 				k.missing(key, err)
 			} else if err != nil {
 				k.add(key, "%v", err)
+			}
+		}
+	case "key":
+		for i, name := range list {
+			if err := checkKey(name); err != nil {
+				k.add(fmt.Sprintf("%s[%d]", key, i), "%v", err)
 			}
 		}
 	case "waves":

@@ -83,7 +83,7 @@ func TestTagsNameWhatExists(t *testing.T) {
 		for tag, known := range map[string][]string{
 			"needs": keys, "conflicts": keys,
 			"modes":     {"pull", "push", "both"},
-			"is":        {"command", "pattern", "user", "group", "timeout", "splay", "waves", "lock"},
+			"is":        {"command", "pattern", "key", "user", "group", "timeout", "splay", "waves", "lock"},
 			"tolerated": origins,
 		} {
 			for _, s := range e {

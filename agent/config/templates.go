@@ -24,6 +24,8 @@ type TemplateConfig struct {
 	Destination string `yaml:"destination" required:"true" path:"true" example:"/etc/haproxy/haproxy.cfg"`
 	// keys are looked up below it; default: all of the store
 	Prefix string `yaml:"prefix" example:"/config" flag:"look up keys below this <PATH>"`
+	// the template finds values only at and below these keys, as in confd; default: everywhere below prefix
+	Keys []string `yaml:"keys" is:"key" example:"[/web, /db/host]" flag:"find values only at and below <KEY>, as the keys of confd do; may be repeated"`
 	// the set of template functions: consul-template (default) or confd
 	Functions string `yaml:"functions" oneof:"consul-template confd" example:"confd" flag:"<SET> of functions that the template uses: consul-template or confd"`
 	// default: {{
@@ -115,6 +117,15 @@ func (t *TemplateConfig) check(k *check, key string) {
 		k.prefix(key+".prefix", t.Prefix)
 	}
 	k.rules(reflect.ValueOf(*t), key)
+}
+
+// checkKey checks one of a template's keys. A pattern would match nothing, and so hide all values without an error.
+func checkKey(key string) error {
+	if key == "" || strings.ContainsAny(key, "*?[") {
+		return fmt.Errorf("want a key such as /web, without wildcards, not %q", key)
+	}
+	_, err := record.CleanPrefix("/" + strings.Trim(key, "/"))
+	return err
 }
 
 // Closed says why the template cannot be rendered on this host at present; empty: it can.

@@ -164,7 +164,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why
 	}
-	one, err := NewTemplate(tc, file, source.InAgent(s.o.Store.Files()), setup)
+	one, err := NewTemplate(tc, file, source.WithRights(source.InAgent(s.o.Store.Files()), s.o.Store.MayRead), setup)
 	if err != nil {
 		return nil, err
 	}

@@ -126,6 +126,7 @@ func templateOptions(tc *config.TemplateConfig, file string) template.Options {
 		Template: template.Template{
 			Functions:  template.Functions(tc.Functions),
 			Prefix:     tc.Prefix,
+			Keys:       tc.Keys,
 			LeftDelim:  tc.LeftDelim,
 			RightDelim: tc.RightDelim,
 		},

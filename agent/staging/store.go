@@ -61,6 +61,9 @@ func (s Store) IncomingBelow(prefix string) ([]crdtstore.Incoming, error) {
 	return s.Incoming(prefix, s.connected)
 }
 
+// MayRead reports whether the policy lets this host read a path. It is false without a policy.
+func (s Store) MayRead(path string) bool { return s.Policy().MayReadPath(s.self, path) }
+
 // Steady returns the store with each renewed value under its first version. It is for mirrors that publish: they take no rollouts.
 func (s Store) Steady() Store {
 	s.steady = true

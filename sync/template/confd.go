@@ -35,7 +35,7 @@ func (r *run) confd() template.FuncMap {
 		return pad(spaces, s)
 	}
 	maps.Copy(functions, template.FuncMap{
-		"exists": func(key string) (bool, error) { return r.exists(key, r.exactly) },
+		"exists": func(key string) (bool, error) { return r.exists(key, r.lookUp) },
 		"get":    r.confdGet,
 		"gets":   r.gets,
 		"getv":   r.getv,
@@ -78,19 +78,29 @@ func (r *run) getv(key string, fallback ...string) (string, error) {
 		v, err := r.need(key)
 		return v.Text, err
 	}
-	v, there, err := r.exactly(key)
+	v, there, err := r.lookUp(key)
 	if !there {
 		return fallback[0], err
 	}
 	return v.Text, err
 }
 
-// exactly reads a value by its whole key. Where a key may be missing, confd takes one without its first slash for another.
-func (r *run) exactly(key string) (Value, bool, error) {
-	if path.Clean(key) != key || !path.IsAbs(key) {
+// lookUp reads a value that may be missing. As in confd, there is none if the key is empty or no valid path: a part of it may come
+// from a variable that is not set.
+func (r *run) lookUp(key string) (Value, bool, error) {
+	_, invalid := r.pathOf(key)
+	if key == "" || invalid != nil {
 		return Value{}, false, nil
 	}
 	return r.get(key)
+}
+
+// absolute returns a key or pattern with its first slash. confd finds nothing without it, and does not say so. An empty one stays empty.
+func absolute(key string) string {
+	if key == "" || path.IsAbs(key) {
+		return key
+	}
+	return "/" + key
 }
 
 // gets returns the values whose keys match a pattern of path.Match.
@@ -98,6 +108,7 @@ func (r *run) gets(pattern string) ([]KV, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
+	pattern = absolute(pattern)
 	_, values, err := r.list(keyAbove(pattern), true, false)
 	list := []KV{}
 	for _, v := range values {
@@ -128,13 +139,11 @@ func (r *run) getvs(pattern string) ([]string, error) {
 	return texts, err
 }
 
-// names returns the next segments below a key, each once; with dirs only those with more below them. As in confd, a key without
-// its first slash has nothing below it, one with a last slash is not listed itself, and the top has only what has nothing below.
+// names returns the next segments below a key, each once; with dirs only those with more below them. As in confd, a key with a
+// last slash is not listed itself, and the top has only what has nothing below.
 func (r *run) names(key string, dirs bool) ([]string, error) {
 	names := []string{}
-	if !path.IsAbs(key) {
-		return names, nil
-	}
+	key = absolute(key)
 	prefix, values, err := r.list(key, false, false)
 	for _, v := range values {
 		name, _, more := strings.Cut(record.Relative(prefix, v.Path), "/")

@@ -11,8 +11,8 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// In the agent, what the host may not read is absent. The API denies it instead. So that both lose a right in the same way, a denial by
-// the policy counts as absence for the paths and lists of the last text:
+// A read that the policy denies is an error. But a host that has lost a right must be able to get rid of the values, so a denial counts
+// as absence for the paths and lists of the last text, and the file reports it as its fault:
 //
 //   - If there is a text without the values, it is held until Accept; see memory.go.
 //   - If there is none, the mirror offers to remove the file; see NeedsWithdrawn.
@@ -61,8 +61,20 @@ func (d *denials) judge(path string, err error) error {
 		d.failed = true
 		return err
 	}
-	d.first = cmp.Or(d.first, fmt.Errorf("%s: the policy no longer lets this host read it, so the file is made without it", path))
+	d.first = cmp.Or(d.first, fmt.Errorf("%s: the policy does not let this host read it, so the file is made without it", path))
 	return nil
+}
+
+// checkGranted returns an error that wraps errHeld if the host has just been given a right, and the values have not followed yet. They
+// would look like an empty list.
+func (s *Source) checkGranted(ctx context.Context, r *rendering) error {
+	s.mu.Lock()
+	granted := s.denied && !s.accepted && r.failed == nil
+	s.mu.Unlock()
+	if !granted {
+		return nil
+	}
+	return s.checkArrived(ctx, &r.Used)
 }
 
 // explainWithdrawn returns the error of a failed rendering. It wraps errWithdrawn if the last text has values that the host may no

@@ -3,6 +3,7 @@ package template
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -101,3 +102,34 @@ func TestRecordSaysWhetherAValueHasATTL(t *testing.T) {
 type keepNone struct{}
 
 func (keepNone) Kept(context.Context, []Listed) ([]Kept, error) { return nil, nil }
+
+// grantingStore is a refusingStore whose values may be on their way.
+type grantingStore struct {
+	*refusingStore
+	awaits bool
+}
+
+func (s *grantingStore) Awaits(context.Context, string) (bool, error) { return s.awaits, nil }
+
+func TestNewRightWaitsForItsValues(t *testing.T) {
+	store := &grantingStore{refusingStore: &refusingStore{fakeStore: newFakeStore(), err: mirror.ErrDenied}}
+	store.write("/port", "80")
+	o := Options{From: source(t, `{{ key "port" }}`), Path: source(t, "the text in place")}
+	s := NewSource(store, o)
+	expect := func(want string) {
+		t.Helper()
+		if text, err := s.Render(t.Context()); string(text) != want {
+			t.Fatalf("got %q, %v; want %q", text, err, want)
+		}
+	}
+	expect("80")
+	if err := os.WriteFile(o.From, []byte(`{{ key "port" }} {{ keyExists "secrets/on" }} {{ len (ls "secrets") }}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	expect("")
+	store.err, store.awaits = nil, true
+	expect("")
+	expect("")
+	store.awaits = false
+	expect("80 false 0")
+}

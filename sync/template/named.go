@@ -46,8 +46,10 @@ func (r *run) addNamed(calls []literalCall) {
 		switch {
 		case err != nil || record.Reserved(path): // no value can be read there
 		case isList:
-			r.used.named.AddListed(path)
-		case path != "/":
+			for _, part := range r.visibleIn(path) {
+				r.used.named.AddListed(part)
+			}
+		case path != "/" && r.sees(path):
 			r.used.named[path] = record.Version{}
 		}
 	}
@@ -61,7 +63,7 @@ func (c literalCall) reads() (key string, isList bool) {
 	case "ls", "safeLs", "tree", "safeTree", "lsdir":
 		return c.argument, true
 	case "gets", "getvs":
-		return keyAbove(c.argument), true
+		return keyAbove(absolute(c.argument)), true
 	}
 	return "", false
 }

@@ -23,8 +23,10 @@ type Pair struct {
 }
 
 // pathOf returns the path of the store for a key of the template, which may begin with a slash or not.
-func (r *run) pathOf(key string) (string, error) {
-	return record.CleanPrefix(record.Join(r.root, strings.Trim(key, "/")))
+func (r *run) pathOf(key string) (string, error) { return pathBelow(r.root, key) }
+
+func pathBelow(root, key string) (string, error) {
+	return record.CleanPrefix(record.Join(root, strings.Trim(key, "/")))
 }
 
 // keyOf undoes pathOf, without a leading slash.
@@ -33,7 +35,7 @@ func (r *run) keyOf(path string) string { return record.Relative(r.root, path) }
 // get reads a value. It returns false if there is none.
 func (r *run) get(key string) (Value, bool, error) {
 	path, err := r.pathOf(key)
-	if err != nil || path == "/" || record.Reserved(path) {
+	if err != nil || path == "/" || record.Reserved(path) || !r.sees(path) {
 		return Value{Path: path}, false, err
 	}
 	v, there, err := r.from.Get(path)
@@ -45,7 +47,7 @@ func (r *run) get(key string) (Value, bool, error) {
 	v.Path = path
 	r.used.versions[path] = v.Version
 	if !there {
-		return v, false, nil
+		return v, false, r.checkSuffix(key, false)
 	}
 	r.used.withTexts = append(r.used.withTexts, []Value{v})
 	r.used.noteTimely(v)
@@ -65,6 +67,9 @@ func (r *run) need(key string) (Value, error) {
 	v, there, err := r.get(key)
 	if there || err != nil {
 		return v, err
+	}
+	if !r.sees(v.Path) {
+		return v, fmt.Errorf("%s lies outside the template's keys: add it to them", v.Path)
 	}
 	if lists, ok := r.from.(keeper); ok {
 		if kept, inList := lists.keptInList(v.Path); inList {
@@ -106,7 +111,7 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 	if err != nil {
 		return prefix, nil, err
 	}
-	err = r.listStore(prefix, texts, safe, func(v Value) error {
+	add := func(v Value) error {
 		if record.Reserved(v.Path) {
 			return nil
 		}
@@ -121,9 +126,18 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 			v.Mode = 0 // nothing of it can be in the file
 		}
 		return r.take(v)
-	})
-	if err != nil && !errors.Is(err, errTooLarge) {
-		r.readErr, r.used.readFailed = fmt.Errorf("read %s: %w", prefix, err), true
+	}
+	for _, part := range r.visibleIn(prefix) {
+		err = r.listStore(part, texts, safe, add)
+		if err != nil && !errors.Is(err, errTooLarge) {
+			r.readErr, r.used.readFailed = fmt.Errorf("read %s: %w", part, err), true
+		}
+		if err != nil {
+			break
+		}
+	}
+	if err == nil && len(values) == 0 {
+		err = r.checkSuffix(key, true)
 	}
 	if texts {
 		r.used.withTexts = append(r.used.withTexts, values)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -95,6 +96,7 @@ type Source struct {
 	composed *rendering // of earlier values, see Compose
 	memory   memory     // of the last text
 	accepted bool       // it may go, whatever the reason
+	denied   bool       // a read was denied since the last complete text, so values may only begin to arrive when it succeeds
 
 	altered     map[string]bool // see Altered; it needs mu, too
 	unprotected map[string]bool // see Unprotected; it needs mu, too
@@ -224,6 +226,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		next.paths = outermost(append(next.paths, next.tried.paths()...))
 	}
 	if next.err == nil {
+		next.err = s.checkGranted(ctx, next)
+	}
+	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
 	} else {
 		next.err = s.explainWithdrawn(ctx, next)
@@ -243,6 +248,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if !maps.Equal(next.held, s.last.held) {
 		s.fails.Notify()
 	}
+	s.denied = errors.Is(next.failure(), mirror.ErrDenied) || (s.denied && next.failure() != nil)
 	s.noteAltered(next)
 	s.last = next
 	return next, nil
@@ -278,6 +284,9 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	}
 	result.Mode &= v.Mode
 	result.Used.addTemplate(t.LeftDelim, t.RightDelim, string(t.Functions), t.Prefix, t.Text)
+	if len(t.Keys) > 0 {
+		result.Used.addTemplate(t.Keys...)
+	}
 	if result.Used.files == nil {
 		result.Used = newUsed()
 	}

@@ -45,6 +45,8 @@ type Template struct {
 	Text      string // at most MaxTemplate bytes
 	Functions Functions
 	Prefix    string // keys are looked up below this path of the store; empty: all
+	// Keys are the only parts of Prefix in which the template finds values, as in a resource of confd; empty: all.
+	Keys []string
 	// LeftDelim and RightDelim enclose what is not text; empty: {{ and }}.
 	LeftDelim, RightDelim string
 	// Foreign is a template whose author is not this host's operator, but any host that may write a value: it sees neither files nor
@@ -123,7 +125,8 @@ func renderAs(ctx context.Context, t Template, foreign error, from Reader) (Resu
 type run struct {
 	ctx     context.Context
 	t       Template
-	root    string // t.Prefix, clean
+	root    string   // t.Prefix, clean
+	visible []string // the prefixes of t.Keys, none below another; without them, root
 	from    Reader
 	now     time.Time
 	timed   bool // the template asked for the time
@@ -153,8 +156,12 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	if strings.Contains(t.Text, "{\x00{") { // it would render as it is
 		return nil, fmt.Errorf("%s: it is UTF-16; save it as UTF-8", t.Name)
 	}
+	visible, err := visibleParts(root, t.Keys)
+	if err != nil {
+		return nil, err
+	}
 	return &run{
-		ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode,
+		ctx: ctx, t: t, root: root, visible: visible, from: from, now: now, mode: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
 		optional: optionalTexts{texts: map[string]bool{}},
 	}, nil

@@ -30,6 +30,8 @@ type Source struct {
 
 	// direct calls the store without HTTP. It is set inside the agent, in place of Client.
 	direct *kv.Direct
+	// mayRead reports whether the policy lets this host read a path, see WithRights. It is nil outside the agent.
+	mayRead func(path string) bool
 	// failover wraps a Client that has several agents, see WithFailover. It is nil if Client is used as it is.
 	failover *failover
 	// log gets the agent's warnings about a write. If it is nil, they are dropped.

@@ -77,7 +77,9 @@ func (s Source) view(ctx context.Context, cache *valueCache, fn func(template.Re
 	}
 	cursor, err := s.direct.View(func(state *kv.Direct) error {
 		cache.update(ctx, state)
-		_, _, err := cache.render(newAgentReader(ctx, Source{direct: state}), fn)
+		_, _, err := cache.render(newAgentReader(ctx, Source{direct: state}), func(r template.Reader) error {
+			return fn(s.withDenials(r))
+		})
 		return err
 	})
 	cache.cursor = cursor

@@ -32,7 +32,8 @@ type layout struct {
 const (
 	rolePrefix = appsPrefix + "/{role}"
 	selfPrefix = topPrefix + "/hosts/{self}"
-	pinPath    = "/pins/{role}" // only some hosts of the role may read it, which gives them an override with the same template
+	pinPath    = "/pins/{role}/pin"    // only some hosts of the role may read it, which gives them an override with the same template
+	pinAnchor  = "/pins/{role}/anchor" // all of them may read it, or the list of pins would be denied to the others
 )
 
 var layouts = []*layout{
@@ -63,8 +64,8 @@ var layouts = []*layout{
 		},
 	},
 	{
-		name: "template with an override of a shared value", onlyAgent: true, // a service fails at a path that it may not read
-		text:  `{{keyOrDefault "/pins/{role}" (key "/cfg/app/{role}/conf")}}`,
+		name: "template with an override of a shared value", onlyAgent: true, // the seeds of the rare meetings rely on that
+		text:  `{{$v := key "/cfg/app/{role}/conf"}}{{range ls "/pins/{role}"}}{{if eq .Key "pin"}}{{$v = .Value}}{{end}}{{end}}{{$v}}`,
 		reads: []string{pinPath, rolePrefix + "/conf"},
 		shows: firstPresent,
 	},
@@ -157,6 +158,8 @@ func (a *app) sources() []string {
 func (a *app) uses(p string) bool {
 	return slices.ContainsFunc(a.sources(), func(prefix string) bool { return isBelow(p, prefix) })
 }
+
+func (a *app) listsPins() bool { return slices.Contains(a.reads, pinPath) }
 
 // follows reports whether the app reads a path while the store has some values.
 func (a *app) follows(s stock, p string) bool {

@@ -165,6 +165,11 @@ func (e *estate) install(nodes ...*node) {
 		n.identify()
 		n.late, n.joined = false, e.book.now()
 		e.configure(n)
+		for _, a := range those(n.apps, (*app).listsPins) {
+			if e.nodes[0].try("get", a.expand(pinAnchor)).code != 0 {
+				e.nodes[0].run("put", a.expand(pinAnchor), "anchor")
+			}
+		}
 	}
 	e.nodes[0].run("acl", "apply", e.newFile("policy", e.policy()))
 	for _, n := range nodes {
@@ -203,6 +208,9 @@ func (e *estate) policy() string {
 		fmt.Fprintf(&text, "%s %s read\n%[1]s %[2]s/{self} write\n", n.name, n.lockPrefix())
 		for _, prefix := range n.readable {
 			fmt.Fprintf(&text, "%s %s read\n", n.name, prefix)
+		}
+		if pinning := those(n.apps, (*app).listsPins); len(pinning) > 0 {
+			fmt.Fprintf(&text, "%s %s read\n", n.name, pinning[0].expand(pinAnchor))
 		}
 	}
 	return text.String()

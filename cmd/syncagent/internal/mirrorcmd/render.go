@@ -157,7 +157,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if f.follow {
 		return cli.Usagef("--follow needs a regular file, which %s is not", file)
 	}
-	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run", "reveal")
+	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "keys", "functions", "left-delimiter", "right-delimiter", "dry-run", "reveal")
 	f.template.ChangeConfig = config.ChangeConfig{Timeout: config.Duration(trigger.DefaultTimeout)} // ignored flags cannot be wrong
 	f.template.FileMode = 0
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)

@@ -55,7 +55,7 @@ func (d *Definition) store(env *cli.Env) template.Store {
 func (d *Definition) source(store template.Store) *template.Source {
 	t := config.TemplateConfig{
 		Source: d.From, FromStore: d.FromStore(), Destination: d.To, Prefix: cmp.Or(d.Flags["prefix"], "/"),
-		Functions: d.Flags["functions"], LeftDelim: d.Flags["left-delimiter"], RightDelim: d.Flags["right-delimiter"],
+		Keys: d.list("keys"), Functions: d.Flags["functions"], LeftDelim: d.Flags["left-delimiter"], RightDelim: d.Flags["right-delimiter"],
 	}
 	return mirrors.TemplateSource(&t, d.To, store, "")
 }

@@ -12,7 +12,7 @@ import (
 // or its commands, so a host that tries the edited services file runs those commands.
 var restartingFlags = []string{
 	"mode", "file-mode", "owner", "group", "include", "exclude", "drift", "swap", "on-change", "triggers-dir",
-	"from-store", "prefix", "functions", "left-delimiter", "right-delimiter",
+	"from-store", "prefix", "keys", "functions", "left-delimiter", "right-delimiter",
 }
 
 // `services plan` warns if an edit restarts an application on many hosts together. A setting that is missing from quietFlags would
