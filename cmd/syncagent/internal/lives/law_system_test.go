@@ -38,7 +38,7 @@ func asAgent(tr *trial) result {
 		tr.t.Fatal(r)
 	}
 	h.connect()
-	tr.must(h, "put $P/sec/b changed")
+	tr.must(h, "put $P/sec/b changed --mode 0600")
 	h.api.CloseIdleConnections()
 	interrupt()
 	r := <-ended

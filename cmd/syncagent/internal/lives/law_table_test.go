@@ -295,7 +295,7 @@ var table = []row{
 // Checks and steps of single rows.
 
 func putsChanged(tr *trial) {
-	tr.notes["VERSION"] = decode[struct{ Version string }](tr.t, tr.must(tr.subject, "put $P/sec/b changed -o json"))[0].Version
+	tr.notes["VERSION"] = decode[struct{ Version string }](tr.t, tr.must(tr.subject, "put $P/sec/b changed --mode 0600 -o json"))[0].Version
 }
 
 // backdates makes a file older than all values.
