@@ -128,6 +128,12 @@ func (s *size) takeText(text string) {
 	}
 }
 
+func (s *size) takeTexts(depth int, texts ...string) {
+	for i := 0; i < len(texts) && s.enter(depth); i++ {
+		s.takeText(texts[i])
+	}
+}
+
 // take measures a value. The usual types have cases of their own, because reflection would take most of the time of a rendering.
 func (s *size) take(v any, depth int) {
 	if !s.enter(depth) {
@@ -156,6 +162,19 @@ func (s *size) take(v any, depth int) {
 			s.takeText(name)
 			s.left -= overhead
 			s.take(element, depth+1)
+		}
+	case map[string]string:
+		s.notation = true
+		s.maps += min(len(v), 1)
+		for name, text := range v {
+			s.takeTexts(depth+1, name, text)
+		}
+	case []string:
+		s.takeTexts(depth+1, v...)
+	case []*Pair:
+		s.notation = s.notation || len(v) > 0
+		for i := 0; i < len(v) && s.enter(depth+1); i++ {
+			s.takeTexts(depth+2, v[i].Path, v[i].Key, v[i].Value)
 		}
 	default:
 		s.takeOther(v, depth)
@@ -193,9 +212,7 @@ func (s *size) takeOther(v any, depth int) {
 func (s *size) takeValue(v reflect.Value, depth int) {
 	switch {
 	case v.Kind() == reflect.String:
-		if s.enter(depth) {
-			s.takeText(v.String())
-		}
+		s.takeTexts(depth, v.String())
 	case v.CanInterface():
 		s.take(v.Interface(), depth)
 	default: // a private field of a time or a version

@@ -30,7 +30,7 @@ var sampleNumbers = strings.Fields("0 -1 8080 1000000 9007199254740993 -92233720
 // generator draws documents, as encoding/json would decode them with UseNumber.
 type generator struct {
 	*rand.Rand
-	nulls bool
+	forTOML bool // no null, and no empty name, which the reader of this test gets wrong in a list
 }
 
 func (g generator) text() (text string) {
@@ -43,7 +43,9 @@ func (g generator) text() (text string) {
 func (g generator) object(depth int) map[string]any {
 	m := map[string]any{}
 	for range g.IntN(4) {
-		m[g.text()] = g.value(depth + 1)
+		if name := g.text(); name != "" || !g.forTOML {
+			m[name] = g.value(depth + 1)
+		}
 	}
 	return m
 }
@@ -58,7 +60,7 @@ func (g generator) value(depth int) any {
 			list = append(list, g.value(depth+1))
 		}
 		return list
-	case kind == 2 && g.nulls:
+	case kind == 2 && !g.forTOML:
 		return nil
 	case kind == 3:
 		return g.IntN(2) == 0
@@ -154,7 +156,7 @@ func TestDocumentsSurviveEachParserAndEncoder(t *testing.T) {
 			read = readJSON
 		}
 		for range rounds {
-			document := generator{random, p.encode != "toTOML"}.object(0)
+			document := generator{random, p.encode == "toTOML"}.object(0)
 			source, _ := json.Marshal(document)
 			text := "{{ " + p.parse + " | " + p.encode + " }}" + strings.Repeat("\n", random.IntN(3))
 			got, err := Render(t.Context(), Template{Name: "t", Functions: p.set, Text: text}, values{"/j": string(source), "/y": flowYAML(document)})
