@@ -38,6 +38,7 @@ const (
 //   - Every host that takes a connection at a bootstrap address, has called or is connected says that it has no network either.
 //   - For foundAfter, each bootstrap name has resolved or is known not to exist, and the kernel has had a route to another bootstrap
 //     host, if there is one. Otherwise this host is *blind*, and silence says nothing.
+//   - Options.FoundingBar has no objection.
 //
 // Its goroutine is run. Its state is atomic.
 type founder struct {
@@ -51,6 +52,7 @@ type founder struct {
 	dialer     *dial.Dialer
 	net        network.Network
 	log        *slog.Logger
+	bar        func() string // Options.FoundingBar
 
 	wake  pause.Signal // a survey is due
 	named atomic.Bool  // the bootstrap addresses have the peer ID of this host, or there are none
@@ -147,7 +149,7 @@ func (fo *founder) look(ctx context.Context, began time.Time, busy *retry) {
 	}
 	since := *cmp.Or(fo.sightedSince.Load(), &began)
 	due := ctx.Err() == nil && time.Since(since) >= foundAfter && fo.blindness() == ""
-	if due && fo.isCandidate() && fo.obstacle() == "" {
+	if due && fo.isCandidate() && fo.obstacle() == "" && fo.barred() == "" {
 		fo.found()
 	}
 }
@@ -237,6 +239,14 @@ func (fo *founder) isCandidate() bool {
 	return fo.named.Load() || fo.handshaker.isSought()
 }
 
+// barred returns the objection of Options.FoundingBar. A host that expects members is a candidate only once it has found some.
+func (fo *founder) barred() string {
+	if fo.bar == nil || fo.stages.stage() != firstsync.Alone || fo.stages.own.ExpectsMembers() {
+		return ""
+	}
+	return fo.bar()
+}
+
 func (fo *founder) hasNoNetwork(id peer.ID) bool {
 	s := fo.sessions.of(id)
 	return id == fo.self.PeerID() || s != nil && s.peerStage() == firstsync.Alone
@@ -276,7 +286,11 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 	connected := len(fo.sessions.members()) > 0
 	o.Answered = connected || obstacle != "" || stage == firstsync.Synced
 	blindness := fo.blindness()
-	o.Founding = fo.isCandidate() && blindness == "" || connected && stage == firstsync.Alone
+	barred := ""
+	if fo.isCandidate() {
+		barred = fo.barred()
+	}
+	o.Founding = barred == "" && ((fo.isCandidate() && blindness == "") || (connected && stage == firstsync.Alone))
 	o.Looking = stage == firstsync.Alone && fo.admission.isMember() && fo.last.Load() == nil
 	o.Reached = fo.handshaker.greeted.Load()
 	o.Lines = fo.dialer.Unanswered()
@@ -291,6 +305,8 @@ func (fo *founder) outlook() (o firstsync.Outlook) {
 		o.Lines = append(o.Lines, "this host has met the network before, and waits for one of its members")
 	case obstacle != "":
 		o.Lines = append(o.Lines, obstacle)
+	case barred != "":
+		o.Lines = append(o.Lines, barred)
 	case blindness != "":
 		o.Lines = append(o.Lines, "this host founds no network while "+blindness, fo.howToFound())
 	case o.Founding:

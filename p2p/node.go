@@ -85,6 +85,8 @@ type Options struct {
 	Answer func(asker record.PublicKey, question []byte) []byte
 	// FirstSync is that of a new host, which the node advances; nil: this host is not new.
 	FirstSync *firstsync.State
+	// FoundingBar returns why a new bootstrap host must not found a network when it finds none, or "" if it may. Nil: it may.
+	FoundingBar func() string
 	// QUIC are more options for its sockets, for tests that put a network in memory below the host.
 	QUIC []quicreuse.Option
 	// DialTCP and ListenTCP do the same for TCP, which also carries probes and the handshake of strangers. Set both or none.

@@ -88,7 +88,7 @@ func assemble(o Options, links int, me identity) (*Node, error) {
 	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,
 		rush: n.rush, isPartial: n.onDemand.isPartial, book: book, replica: replica, alarm: o.Alarm, log: log}
 	n.founder = &founder{self: me.public, stages: n.stages, admission: n.admission, gate: n.gate, sessions: sessions,
-		handshaker: n.handshaker, waiting: waiting, dialer: n.dialer, net: n.host.Network(), log: log, wake: pause.NewSignal()}
+		handshaker: n.handshaker, waiting: waiting, dialer: n.dialer, net: n.host.Network(), log: log, bar: o.FoundingBar, wake: pause.NewSignal()}
 
 	// The work on them.
 	open, seen, syncs := n.streams.open, newSeenBlocks(), new(flow.Lane)

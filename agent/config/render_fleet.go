@@ -38,8 +38,6 @@ func (c *Config) RenderFleet(until time.Time) ([]byte, error) {
 	}
 	fmt.Fprintf(&b, "\n# Says how the network was created. It is not secret, and admits no host.\nnetwork_token: %s\n", c.NetworkToken)
 	b.WriteString("\n# The policy that the network starts with. It is signed, so do not edit it: \"syncagent acl apply\" changes the policy.\n")
-	b.WriteString("# Remove this setting once the network runs, so that a rebuilt host cannot found a second one. Without it, a new host\n" +
-		"# cannot write before it has joined.\n")
 	text := []byte(b.String() + "first_policy: " + literalBlock(c.FirstPolicy) + fleetTail)
 	if !c.readsBack(text) { // white space that a block does not keep
 		text = []byte(b.String() + "first_policy: " + strconv.Quote(c.FirstPolicy) + "\n" + fleetTail)

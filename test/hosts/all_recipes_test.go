@@ -81,7 +81,6 @@ func TestRecipes(t *testing.T) {
 // moveAdminKey takes the guide's first step before one relies on the fleet, and makes the hosts "admin" and "ci".
 func moveAdminKey(r *reader) {
 	const page = "docs/fleet.md"
-	r.run("web1", typedAgain(r.t, page, "sed -i"))
 	r.run("web1", typedAgain(r.t, page, "syncagent cert server"))
 
 	admin, job := *r.host(outside), *r.host(outside)

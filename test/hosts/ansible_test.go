@@ -85,12 +85,10 @@ func TestAnsible(t *testing.T) {
 	r.each(onEach(plain+" "+image, serves), r.run)
 	c.changesNothing(on(plain + " " + image))
 
-	t.Log("the guide's hosts lose the first policy, and keep their settings")
-	r.run("web1", "grep ^first_policy: "+config)
+	t.Log("the guide's hosts keep their settings")
 	r.run("web3", "echo 'api: {socket: /run/syncagent/own.sock}' >>"+config+"; systemctl restart syncagent syncagent-services syncagent-mirror@nginx")
 	started := r.run("web1", agentStart)
 	c.passes(on(threeHosts))
-	r.each(onEach(threeHosts, "! grep ^first_policy: "+config), r.run)
 	if now := r.run("web1", agentStart); now != started {
 		t.Error("the agent was restarted without a new invitation")
 	}
@@ -104,10 +102,8 @@ func TestAnsible(t *testing.T) {
 	admin.must(invite)
 	c.login = "export ANSIBLE_VAULT_PASSWORD_FILE=~/password\n"
 	c.must("echo secret >password; ansible-vault encrypt fleet/syncagent.yaml")
-	for _, edit := range []string{renew, typedAgain(t, "docs/fleet.md", "sed -i")} {
-		if out, err := c.run(edit); err == nil || !strings.Contains(out, "ansible-vault decrypt") {
-			t.Errorf("an edit of the encrypted file: %v\n%s", err, out)
-		}
+	if out, err := c.run(renew); err == nil || !strings.Contains(out, "ansible-vault decrypt") {
+		t.Errorf("an edit of the encrypted file: %v\n%s", err, out)
 	}
 	c.must("ansible-vault decrypt fleet/syncagent.yaml\n" + renew + "ansible-vault encrypt fleet/syncagent.yaml")
 	r.run("web2", "sed -n 's/^invitation: //p' "+config+" >invitation\n"+typedAgain(t, joining, "install -m 0600 invitation"))

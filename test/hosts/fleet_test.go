@@ -53,10 +53,6 @@ func TestFleet(t *testing.T) {
 		web2: systemctl start syncagent`, r.run)
 	r.read("docs/fleet.md",
 		example{
-			begins: "sed -i", on: "web1",
-			then: "web1: ! grep ^first_policy fleet/syncagent.yaml",
-		},
-		example{
 			begins: "mirrors:", on: "web2",
 			before: `web2: syncagent put /config/app/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,
 			then: "web2: runuser -u nobody -- grep shared /run/syncagent/app/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +

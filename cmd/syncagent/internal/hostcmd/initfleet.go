@@ -187,7 +187,7 @@ func (o *fleetOptions) readPolicy() (text []byte, file *acl.File, err error) {
 
 // sign fills in the settings of the network, and returns its first policy.
 func (p *fleetPlan) sign(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey) (*acl.Signed, error) {
-	signed := acl.Sign(acl.SetHeader(p.text, g.ID(), 1), g.ID(), key)
+	signed := acl.Sign(acl.SetHeader(acl.SetCreated(p.text, time.Now()), g.ID(), 1), g.ID(), key)
 	life := DefaultTokenLife
 	if p.secret != nil {
 		life = time.Until(p.invitation.Until)
@@ -219,6 +219,7 @@ func (p *fleetPlan) report(env *cli.Env, cfg *config.Config, policy *acl.File) {
 	}
 	env.Note("next: copy %s to /etc/syncagent on each host, and run `syncagent services enable` there", files)
 	env.Note("that lets the admin key run commands as root; to start only the agent, run `systemctl enable --now syncagent` instead")
+	env.Note("start the first bootstrap host within a week; later it founds the network only if it has the admin key")
 	env.Show(result, func() {})
 }
 
