@@ -20,9 +20,10 @@ import (
 // Copy is a version whose entry this host has.
 type Copy struct {
 	record.Want
-	Path string // empty if it is not known or withdrawn
-	Live bool   // it is the present value of its path, and not a delete, an expired value or a replaced version
-	Own  int    // number of versions of the path, this one or older, that this host made or relayed and still has
+	Path   string // empty if it is not known or withdrawn
+	Live   bool   // it is the present value of its path, and not a delete, an expired value or a replaced version
+	Delete bool   // only Copies sets it
+	Own    int    // number of versions of the path, this one or older, that this host made or relayed and still has
 	// Holders are the other members that may keep it: the readers of its path and, unless it is withdrawn, its author.
 	// Copies with the same rules and author share this slice.
 	Holders []record.PublicKey
@@ -56,6 +57,7 @@ func (s *Store) Copies(ctx context.Context, fn func(Copy) error) error {
 				c.Holders = readers.of(sl.Tags).and(sl.Author)
 			}
 			c.Live = sl.Visible(n.now) && (sl == winner || !due)
+			c.Delete = sl.Kind == record.KindDelete
 			if due {
 				c.Own = countOwn(slots[i:], rules)
 			}

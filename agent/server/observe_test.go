@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -25,6 +26,17 @@ func TestProfileAndRequestLog(t *testing.T) {
 		if r, text := s.do(t, method, path, ""); r.StatusCode != http.StatusOK || r.Request.URL.Path != path {
 			t.Errorf("%s %s: %s %.60s", method, path, r.Status, text)
 		}
+	}
+	for path, want := range map[string]int{
+		"profile?seconds=0.01": http.StatusOK, "trace?seconds=0.01": http.StatusOK, "heap?gc=1": http.StatusOK,
+		"profile?seconds=NaN": http.StatusBadRequest, "heap?seconds=1": http.StatusBadRequest, "nothing": http.StatusNotFound,
+	} {
+		if r, text := s.do(t, "GET", "/debug/pprof/"+path, ""); r.StatusCode != want || text == "" {
+			t.Errorf("%s: %s, %d bytes", path, r.Status, len(text))
+		}
+	}
+	if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil)); pattern != "" {
+		t.Errorf("the default mux serves %s", pattern)
 	}
 	narrow := s.clientOf(t, &access.Caller{Name: "narrow", Rights: fake.OnlyBelow{}})
 	if r, err := narrow.HTTP().Get("http://agent/debug/pprof/heap"); err != nil || r.StatusCode != http.StatusForbidden {

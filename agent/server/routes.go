@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/pprof"
 	"path"
 	"strings"
 	"time"
@@ -152,23 +151,5 @@ func (s *Server) raw(w http.ResponseWriter, r *http.Request, route string, serve
 	s.answered(r.Context(), method, s.rawPathsToLog(r, route), false, err, time.Since(start))
 	if cutOff {
 		panic(http.ErrAbortHandler)
-	}
-}
-
-const profilePrefix = "/debug/pprof"
-
-// profile serves what Go's profiler knows. It shows memory, and slows the agent.
-func profile(w http.ResponseWriter, r *http.Request) {
-	switch strings.TrimPrefix(r.URL.Path, profilePrefix+"/") {
-	case "cmdline":
-		pprof.Cmdline(w, r)
-	case "profile":
-		pprof.Profile(w, r)
-	case "symbol":
-		pprof.Symbol(w, r)
-	case "trace":
-		pprof.Trace(w, r)
-	default:
-		pprof.Index(w, r)
 	}
 }

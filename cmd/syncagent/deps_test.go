@@ -23,6 +23,7 @@ func TestCommandLinksNoUnusedTransports(t *testing.T) {
 		for _, heavy := range []string{
 			"encoding/gob", "testing", "github.com/gorilla/websocket", "github.com/pion", "github.com/quic-go/webtransport-go", "go.uber.org/fx",
 			"google.golang.org/grpc",
+			"net/http/pprof", // it would also serve the profiler on the default mux of a program that embeds the agent
 		} {
 			if strings.HasPrefix(dep+"/", heavy+"/") {
 				t.Errorf("the command links %s", dep)

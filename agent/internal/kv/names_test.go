@@ -7,11 +7,13 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/internal/fake"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
@@ -65,5 +67,29 @@ func TestWriteIsLoggedThoughItsCallerHangsUp(t *testing.T) {
 	}
 	if _, err := s.Commit(ctx, []crdtstore.Op{{Path: "/y"}}); err == nil || len(store.Items) != 1 {
 		t.Errorf("a write that was cancelled before it began: %d values, %v", len(store.Items), err)
+	}
+}
+
+// A program such as curl has an identity key in its certificate, and does not sign.
+func TestUnsignedWriteOfAnIdentityIsLogged(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	store := fake.NewStore()
+	text, err := acl.Parse(fmt.Appendf(nil, "syncagent-policy 1\nidentity web1 %s\nidentity ci %s\nweb1 peer\n* / rw\n", store.Self, record.KeyOf(key)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.InForce = acl.CompileFile(record.NetworkID{}, text)
+	certificate := &x509.Certificate{PublicKey: key.Public(), NotAfter: time.Now().Add(time.Hour)}
+	job, err := (&access.Chain{Certs: []*x509.Certificate{certificate}}).Caller(store.InForce, nil, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for caller, logged := range map[*access.Caller]bool{job: true, access.AsAgent("root"): false} {
+		var log strings.Builder
+		s := kv.New(t.Context(), kv.Options{Store: store, Self: store.Self, Now: time.Now, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		_, err := s.Commit(access.WithCaller(t.Context(), caller), []crdtstore.Op{{Path: "/x"}})
+		if err != nil || strings.Contains(log.String(), "caller="+caller.Name) != logged {
+			t.Errorf("%s: the log has %q; %v", caller.Name, &log, err)
+		}
 	}
 }

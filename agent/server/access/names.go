@@ -55,6 +55,15 @@ func (c *Caller) ByName() (key *record.PublicKey, ok bool) {
 	return rights.key, ok
 }
 
+// ByCertificate reports whether the caller has come over TLS, with an identity key or a name.
+func (c *Caller) ByCertificate() bool {
+	switch c.Rights.(type) {
+	case identityRights, subjectRights:
+		return true
+	}
+	return false
+}
+
 // Prefixes returns the prefixes that have rules in the policy, or local rules for the names in the caller's certificate.
 func (c *Caller) Prefixes(p *acl.Policy) []string {
 	prefixes := slices.Collect(p.Prefixes())

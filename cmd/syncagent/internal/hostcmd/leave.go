@@ -42,7 +42,7 @@ func runLeave(ctx context.Context, env *cli.Env, _ []string, o leaveOptions) err
 		return err
 	}
 	if r.GetPrivate() > 0 {
-		env.Warn("no other host may read %d of the values of this host: they go with it", r.GetPrivate())
+		env.Warn("no other host may read %d of the values and deletes of this host: they go with it", r.GetPrivate())
 	}
 	if r.GetUnconfirmed() > 0 {
 		env.Warn("no other host has confirmed %d of the values of this host: they may go with it", r.GetUnconfirmed())
