@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
@@ -20,6 +21,25 @@ func (s *Store) ResetClock(ctx context.Context) (ClockReset, error) {
 		return ClockReset{}, err
 	}
 	return reset, nil
+}
+
+// Recanted describes the writes that RecantAhead has taken back.
+type Recanted = apply.Ahead
+
+// RecantAhead follows ResetClock. It takes back the writes of this agent that are dated in the future, on all hosts: once due, they would
+// replace everything that was written in between.
+//
+// If this host's clock is behind, those are good writes. So it fails with ErrClock while the clock is in doubt. Confirmed says that a
+// peer has the same time, which outweighs what the store suggests.
+func (s *Store) RecantAhead(ctx context.Context, confirmed bool) (Recanted, error) {
+	ahead, err := s.loop.FindAhead()
+	if err != nil || len(ahead.Sample) == 0 {
+		return Recanted{}, err
+	}
+	if ahead.Behind && !confirmed {
+		return Recanted{}, fmt.Errorf("%w: this host's clock may be behind, and no connected peer has the same time", ErrClock)
+	}
+	return ahead, s.compactor.Recant(ctx)
 }
 
 // ClockAhead returns by how much agent time is ahead of this host's clock, and, if writes are refused because of that,

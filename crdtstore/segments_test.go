@@ -242,7 +242,7 @@ func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {
 
 	setPolicy(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / write", "b /many rw")) // no reader is left
 	do(apply.NewTask(func(t *apply.Turn) error {
-		_, err := t.DropBlock(both.Parcels[0].Block, func(record.ID) bool { return false }, 0)
+		_, err := t.DropBlock(both.Parcels[0].Block, func(record.ID) bool { return false }, apply.SweepTimes{})
 		return err
 	}))
 	if err := b.loop.CatchUp(); err != nil {

@@ -78,7 +78,7 @@ var bugs = []bug{
 	{"agent-time-back", simulated(300), []edit{{`l.Clock.Set(l.counters.AgentTime)`, skipped}}},
 	{"forget-unready", simulated(300), []edit{{`l.unready.Add(u)`, `if BUG { return true, nil }; SAME`}}},
 	{"keep-chunks", simulated(300), []edit{{`again || s.pins[ref] > 0`, orBug}}},
-	{"renew-less", simulated(300), []edit{{`if !next.Fits(w) {`, `if BUG && w.ID()[0]%8 == 0 { continue }; SAME`}}},
+	{"renew-less", simulated(300), []edit{{`if !r.block.Fits(w) {`, `if BUG && w.ID()[0]%8 == 0 { continue }; SAME`}}},
 	{"drop-held", by("crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"), []edit{{`needed = needed || stays`, `SAME && !BUG`}}},
 
 	// What is dropped for good.

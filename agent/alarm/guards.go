@@ -16,11 +16,11 @@ const (
 	// ClockLimit is how far agent time may be from that of the others. Writes from further ahead than twice as much are
 	// not shown by others until they are due.
 	ClockLimit = 5 * time.Minute
-	clockPeers = 3 // so few clocks prove nothing about ours
+	clockPeers = 3 // fewer clocks prove nothing about ours, unless they agree
 )
 
 // clockOff decides whether this agent's clock is to be blamed: it is far from that of most of at least three connected
-// peers. Skews are theirs minus ours. What was found stays as long as nobody is there who tells otherwise.
+// peers, or from that of two that agree. Skews are theirs minus ours. What was found stays as long as nobody is there who tells otherwise.
 func clockOff(was bool, skews []time.Duration) bool {
 	far := 0
 	for _, s := range skews {
@@ -32,6 +32,8 @@ func clockOff(was bool, skews []time.Duration) bool {
 	switch {
 	case len(skews) == 0:
 		return was
+	case len(skews) == 2 && (skews[0]-skews[1]).Abs() <= ClockLimit:
+		return most
 	case len(skews) < clockPeers:
 		return was && most
 	}

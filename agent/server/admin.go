@@ -91,18 +91,6 @@ func (s *service) Scrub(ctx context.Context, _ *connect.Request[apiv1.ScrubReque
 	return kv.Respond(&apiv1.ScrubResponse{}, s.Store.RequestScrub())
 }
 
-func (s *service) ResetClock(ctx context.Context, _ *connect.Request[apiv1.ResetClockRequest]) (*connect.Response[apiv1.ResetClockResponse], error) {
-	r, err := s.Store.ResetClock(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out := &apiv1.ResetClockResponse{BackS: r.Back.Seconds(), Hidden: r.Hidden}
-	if len(r.Hidden) > 0 {
-		out.Until = timestamppb.New(r.Until)
-	}
-	return connect.NewResponse(out), nil
-}
-
 func (s *service) Reload(ctx context.Context, _ *connect.Request[apiv1.ReloadRequest]) (*connect.Response[apiv1.ReloadResponse], error) {
 	// The file may be on a mount that hangs, and a stop of the agent waits for all requests.
 	var (

@@ -6082,7 +6082,7 @@ type LeaveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Values of this host, and older versions of them, that other members hold.
 	HandedOver int64 `protobuf:"varint,1,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`
-	// Live values that no other member may read. They go with this host. Only with drop.
+	// Live values and deletes that no other member may read. They go with this host. Only with drop.
 	Private int64 `protobuf:"varint,2,opt,name=private,proto3" json:"private,omitempty"`
 	// The host came by an invitation, and its place is free.
 	Invited bool `protobuf:"varint,3,opt,name=invited,proto3" json:"invited,omitempty"`
@@ -6388,10 +6388,12 @@ type ResetClockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By how much agent time was set back; 0: it was not ahead.
 	BackS float64 `protobuf:"fixed64,1,opt,name=back_s,json=backS,proto3" json:"back_s,omitempty"`
-	// Paths, up to 100, that this agent wrote ahead of time. The last of these writes is due at until, and then wins over what
-	// was written to its path since.
-	Hidden        []string               `protobuf:"bytes,2,rep,name=hidden,proto3" json:"hidden,omitempty"`
-	Until         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	// Only from 0.9.0, which withdraws nothing: paths, up to 100, that it wrote ahead of time. The last of these writes is due at until,
+	// and then wins over what was written to its path since.
+	Hidden []string               `protobuf:"bytes,2,rep,name=hidden,proto3" json:"hidden,omitempty"`
+	Until  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	// Paths, up to 100, whose writes lay in the future and are withdrawn.
+	Withdrawn     []string `protobuf:"bytes,4,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6443,6 +6445,13 @@ func (x *ResetClockResponse) GetHidden() []string {
 func (x *ResetClockResponse) GetUntil() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Until
+	}
+	return nil
+}
+
+func (x *ResetClockResponse) GetWithdrawn() []string {
+	if x != nil {
+		return x.Withdrawn
 	}
 	return nil
 }
@@ -9101,6 +9110,9 @@ type HostReport struct {
 	CommandsBehind []string `protobuf:"bytes,41,rep,name=commands_behind,json=commandsBehind,proto3" json:"commands_behind,omitempty"`
 	// Its mirror and template services that do not run. Only between members.
 	StoppedMirrors []*StoppedMirror `protobuf:"bytes,42,rep,name=stopped_mirrors,json=stoppedMirrors,proto3" json:"stopped_mirrors,omitempty"`
+	// Its mirrors and templates read nothing outside these prefixes; "/" stands for those that are withheld. Empty although it has mirrors:
+	// it runs an earlier release.
+	MirrorPrefixes []string `protobuf:"bytes,48,rep,name=mirror_prefixes,json=mirrorPrefixes,proto3" json:"mirror_prefixes,omitempty"`
 	// The names of those services, as in Mirror.service; at most 200. They are no paths, so every caller gets them.
 	StoppedServices []string `protobuf:"bytes,47,rep,name=stopped_services,json=stoppedServices,proto3" json:"stopped_services,omitempty"`
 	// The members to which it has lost its connection: seconds since their last sign, by the first eight bytes of the key. Only between members.
@@ -9289,6 +9301,13 @@ func (x *HostReport) GetCommandsBehind() []string {
 func (x *HostReport) GetStoppedMirrors() []*StoppedMirror {
 	if x != nil {
 		return x.StoppedMirrors
+	}
+	return nil
+}
+
+func (x *HostReport) GetMirrorPrefixes() []string {
+	if x != nil {
+		return x.MirrorPrefixes
 	}
 	return nil
 }
@@ -14376,11 +14395,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x0e\n" +
 	"\fScrubRequest\"\x0f\n" +
 	"\rScrubResponse\"\x13\n" +
-	"\x11ResetClockRequest\"u\n" +
+	"\x11ResetClockRequest\"\x93\x01\n" +
 	"\x12ResetClockResponse\x12\x15\n" +
 	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x16\n" +
 	"\x06hidden\x18\x02 \x03(\tR\x06hidden\x120\n" +
-	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x0f\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1c\n" +
+	"\twithdrawn\x18\x04 \x03(\tR\twithdrawn\"\x0f\n" +
 	"\rBackupRequest\"\x97\x03\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1f\n" +
@@ -14588,7 +14608,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
 	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\x12\x17\n" +
-	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xad\t\n" +
+	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xd6\t\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -14613,7 +14633,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"policyHash\x12!\n" +
 	"\ffiles_behind\x18( \x03(\tR\vfilesBehind\x12'\n" +
 	"\x0fcommands_behind\x18) \x03(\tR\x0ecommandsBehind\x12D\n" +
-	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12)\n" +
+	"\x0fstopped_mirrors\x18* \x03(\v2\x1b.syncagent.v1.StoppedMirrorR\x0estoppedMirrors\x12'\n" +
+	"\x0fmirror_prefixes\x180 \x03(\tR\x0emirrorPrefixes\x12)\n" +
 	"\x10stopped_services\x18/ \x03(\tR\x0fstoppedServices\x12:\n" +
 	"\x06lost_s\x18< \x03(\v2#.syncagent.v1.HostReport.LostSEntryR\x05lostS\x12%\n" +
 	"\x0efailing_probes\x18P \x03(\tR\rfailingProbes\x125\n" +

@@ -497,6 +497,11 @@ func (f *Store) ResetClock(context.Context) (crdtstore.ClockReset, error) {
 	return crdtstore.ClockReset{}, nil
 }
 
+// RecantAhead implements kv.Store.
+func (f *Store) RecantAhead(context.Context, bool) (crdtstore.Recanted, error) {
+	return crdtstore.Recanted{}, nil
+}
+
 func (s *snapshot) Number() uint64 { return uint64(len(s.events)) }
 
 // Judge implements kv.Store.

@@ -59,6 +59,7 @@ type Store interface {
 	Compact(ctx context.Context) (dropped int64, err error)
 	Compacting() crdtstore.CompactProgress
 	ResetClock(ctx context.Context) (crdtstore.ClockReset, error)
+	RecantAhead(ctx context.Context, confirmed bool) (crdtstore.Recanted, error)
 	Backup(ctx context.Context, reader record.PublicKey, head crdtstore.BackupHead, w io.Writer, progress func(done, total int64)) (crdtstore.BackupHead, error)
 }
 

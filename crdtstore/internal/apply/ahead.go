@@ -2,13 +2,9 @@ package apply
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 )
@@ -62,7 +58,7 @@ func (t *Turn) judgeClock() error {
 		return nil
 	}
 	own, others := false, false
-	err := l.eachAhead(skew, func(_ disk.View, sl *view.Slot) (bool, error) {
+	err := l.eachAhead(skew, func(sl *view.Slot) (bool, error) {
 		own, others = own || sl.Own, others || !sl.Own
 		return !others, nil
 	})
@@ -84,7 +80,7 @@ func (t *Turn) judgeClock() error {
 }
 
 // eachAhead calls fn for the slots that are due by agent time but not by the clock.
-func (l *Loop) eachAhead(skew time.Duration, fn func(disk.View, *view.Slot) (more bool, err error)) error {
+func (l *Loop) eachAhead(skew time.Duration, fn func(*view.Slot) (more bool, err error)) error {
 	v := l.DB.View()
 	defer v.Close()
 	r := view.Rules{Now: l.Clock.Milli()}
@@ -94,29 +90,7 @@ func (l *Loop) eachAhead(skew time.Duration, fn func(disk.View, *view.Slot) (mor
 		if due.Due(sl.Version) || !r.Due(sl.Version) || !policy.Allowed(sl.Author, sl.Tags, sl.Version) {
 			return true, nil
 		}
-		return fn(v, sl)
-	})
-}
-
-// hiddenPaths is how many paths a reset of the clock names.
-const hiddenPaths = 100
-
-// hides notes which of this agent's writes a reset of agent time hides until they are due.
-func (r *ClockReset) hides(l *Loop) error {
-	return l.eachAhead(r.Back, func(v disk.View, sl *view.Slot) (bool, error) {
-		if !sl.Own || !sl.Has() {
-			return true, nil
-		}
-		if err := sl.Load(contents.Reader(l.Chunks, v)); err != nil && !errors.Is(err, disk.ErrCorrupt) {
-			return false, err
-		}
-		if due := sl.Version.HLC.Time().Add(-view.DueAhead); due.After(r.Until) {
-			r.Until = due
-		}
-		if sl.Path != "" && len(r.Hidden) < hiddenPaths && !slices.Contains(r.Hidden, sl.Path) {
-			r.Hidden = append(r.Hidden, sl.Path)
-		}
-		return true, nil
+		return fn(sl)
 	})
 }
 

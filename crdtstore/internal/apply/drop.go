@@ -48,14 +48,20 @@ func (t *Turn) EndSweep() {
 
 // DropChain forgets a chain of which nothing is left.
 func (t *Turn) DropChain(id chain.ID, replaced uint64) {
+	delete(t.loop.heardBefore, id)
 	if t.chains.Ends[id].Seq <= replaced {
 		t.changeChains(func(s *chain.State) { delete(s.Ends, id) })
 	}
 }
 
-// DropBlock drops a replaced block with the writes that stand nowhere else, unless something of them must stay. caughtUp
-// is the agent time at which the last complete sync began, or 0 if that time cannot be trusted.
-func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, caughtUp int64) (dropped bool, err error) {
+// SweepTimes are the times by which a sweep judges the blocks of one chain, in Unix milliseconds.
+type SweepTimes struct {
+	CaughtUp int64 // agent time at which the last complete sync began; 0: that time cannot be trusted
+	Marked   int64 // the date of the chain's mark, by the clock of its author; 0: not known
+}
+
+// DropBlock drops a replaced block with the writes that stand nowhere else, unless something of them must stay.
+func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, at SweepTimes) (dropped bool, err error) {
 	published := func(id record.ID) bool { return elsewhere(id) || t.loop.sweeping.taken[id] }
 	if err := t.repeatOwn(b, published); err != nil {
 		return false, err
@@ -78,7 +84,7 @@ func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, 
 	}
 	needed := false
 	for _, s := range slots { // all of them: an orphan is reported or ended even if its block stays
-		stays, err := t.stay(s, b, gone, caughtUp)
+		stays, err := t.stay(s, b, gone, at)
 		if err != nil {
 			return false, err
 		}

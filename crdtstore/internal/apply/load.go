@@ -159,6 +159,7 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 		return err
 	}
 	l.Clock.Set(l.counters.AgentTime)
+	l.heard.Store(l.counters.AgentTime)
 	if err := l.loadPolicy(v); err != nil {
 		return err
 	}

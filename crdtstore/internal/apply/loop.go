@@ -154,7 +154,9 @@ type memory struct {
 	chain       chain.ID     // the own chain; none before the first own block of this run
 	engine      *engine.Engine
 	sweeping    sweeping
-	orphanAlarm string // the message of the alarm about orphans
+	heard       atomic.Int64       // agent time of the last complete sync, or else of the end of the last run; see recanted.go
+	heardBefore map[chain.ID]int64 // heard, when the mark of a chain came in this run
+	orphanAlarm string             // the message of the alarm about orphans
 
 	// What came too early, and what has not come.
 	parked  *incoming.Cache[record.Digest, *Parcel]      // blocks that wait for the one before them

@@ -9,10 +9,6 @@ import (
 // ClockReset is the result of a reset of agent time.
 type ClockReset struct {
 	Back time.Duration // zero: agent time was not ahead
-	// Hidden names up to 100 paths that this agent wrote ahead of time. The last of these writes is due at Until, and then
-	// wins over everything written to its path in between.
-	Hidden []string
-	Until  time.Time
 }
 
 // ResetClock makes all paths be judged again, because writes that were due may no longer be due.
@@ -24,9 +20,6 @@ func (t *Turn) ResetClock() (reset ClockReset, err error) {
 		return ClockReset{}, nil
 	}
 	reset.Back = ahead
-	if err := reset.hides(l); err != nil {
-		return ClockReset{}, err
-	}
 	if err := t.EndChain(); err != nil { // no write may be older than its chain
 		return ClockReset{}, err
 	}
@@ -36,6 +29,7 @@ func (t *Turn) ResetClock() (reset ClockReset, err error) {
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
 		l.Clock.Set(t.now)
+		l.heard.Store(min(l.heard.Load(), t.now))
 		l.Wants.ForgetTimes(t.now)
 		l.RefuseWrites("") // the guard that refused them checks the clock again
 		l.ahead.Store(&clockAhead{})

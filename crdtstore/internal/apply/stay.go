@@ -22,6 +22,7 @@ import (
 //   - The highest slot of a path stays as long as there is a lower one, which would be shown or fetched in its place.
 //   - A value that is still shown is an orphan. Normally it was deleted while this agent was away, and the delete is forgotten. It
 //     is reported, and goes after a week. It stays for good if a change of the policy explains why it is not repeated.
+//   - A write that its author has recanted goes at once, unless this agent may have shown it in good faith (recanted.go).
 
 // showOrphansFor is how long an orphan is shown, counted from its mark.
 const showOrphansFor = view.Horizon
@@ -55,8 +56,12 @@ func (t *Turn) standingOf(s *view.Slot, gone map[record.ID]bool) (at standing, e
 }
 
 // stay reports whether this agent still needs a slot of a replaced block. gone has the writes that go with the block.
-func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caughtUp int64) (bool, error) {
+func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, times SweepTimes) (bool, error) {
 	came := t.chains.Marks[chain.Of(b)].Came
+	recanted := isAfter(s.Version.HLC, cmp.Or(times.Marked, came))
+	if recanted && t.wasEarly(s.Version.HLC, chain.Of(b)) {
+		return false, nil
+	}
 	if err := t.erased.Note(s); err != nil || s.Erased {
 		return s.Has() || t.now-came < t.loop.History.Milliseconds(), err
 	}
@@ -81,9 +86,11 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 		return true, nil
 	}
 	switch {
-	case caughtUp < came: // a newer version may be on its way
+	case times.CaughtUp < came: // a newer version may be on its way
 	case at.voided || t.policy.Revoked(b.Origin) || t.now-came < showOrphansFor.Milliseconds():
 		t.loop.sweeping.orphans.add(s)
+	case recanted: // no delete has been forgotten, so the lower versions count
+		return false, nil
 	default:
 		return false, t.void(s)
 	}
@@ -174,7 +181,8 @@ func (t *Turn) repeatOwn(b *record.Block, elsewhere func(record.ID) bool) error 
 	var again []*record.Write // a part of one block fits into one
 	for _, w := range b.Writes {
 		id := w.ID()
-		if t.now-w.HLC.Milli() >= min(deletesLeast, t.loop.Deletes).Milliseconds() || elsewhere(id) {
+		old := t.now-w.HLC.Milli() >= min(deletesLeast, t.loop.Deletes).Milliseconds()
+		if old || elsewhere(id) || isAfter(w.HLC, t.chains.Marks[chain.Of(b)].Came) {
 			continue
 		}
 		slots, err := t.storedSlots(w, id)

@@ -19,6 +19,7 @@ type contact struct {
 
 // CaughtUp notes that this agent has everything that a member had at this time, by agent time.
 func (c *Compactor) CaughtUp(at time.Time) {
+	c.loop.NoteHeard(at)
 	jumps := c.loop.Clock.Jumps()
 	if c.caughtUp() == 0 {
 		c.doubt() // compares the clocks while that member is connected

@@ -52,6 +52,13 @@ func olderFirst(a, b chain.ID) int {
 }
 
 func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64, caughtUp int64) (freed int64, err error) {
+	at := apply.SweepTimes{CaughtUp: caughtUp}
+	findMark := func(w *record.Write) {
+		replaces := func(m record.Mark) bool { return m.Incarnation == id.Incarnation && m.Seq >= replaced }
+		if slices.ContainsFunc(w.Marks(c.loop.Network), replaces) {
+			at.Marked = min(cmp.Or(at.Marked, w.HLC.Milli()), w.HLC.Milli())
+		}
+	}
 	left := false
 	var relayed []record.ID // in the present window
 	read := func(b *record.Block) error {
@@ -63,17 +70,17 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 		return nil
 	}
 	err = c.eachWindow(v, []span{{id, 1, replaced}}, read, func(w *window) error {
-		if err := c.flagElsewhere(v, w, id.Origin, false); err != nil {
+		if err := c.flagElsewhere(v, w, id.Origin, false, findMark); err != nil {
 			return err
 		}
 		// The chain of every invited host has its admission, and repeats it. That is no reason to read all blocks.
 		if slices.ContainsFunc(relayed, func(write record.ID) bool { return !w.flagged(write) }) {
-			if err := c.flagElsewhere(v, w, id.Origin, true); err != nil {
+			if err := c.flagElsewhere(v, w, id.Origin, true, findMark); err != nil {
 				return err
 			}
 		}
 		relayed = relayed[:0]
-		size, stays, err := c.sweepWindow(do, v, *w, caughtUp)
+		size, stays, err := c.sweepWindow(do, v, *w, at)
 		freed, left = freed+size, left || stays
 		return err
 	})
@@ -89,7 +96,7 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 
 // sweepWindow drops the blocks of a window, but not the flagged writes. It reports whether a block is left. It takes a copy of the
 // window, because a turn may come after it has returned.
-func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (freed int64, left bool, err error) {
+func (c *Compactor) sweepWindow(do Run, v disk.View, w window, at apply.SweepTimes) (freed int64, left bool, err error) {
 	var piece []*record.Block
 	rows := 0
 	flush := func() error {
@@ -99,7 +106,7 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (
 		var stays bool
 		err := do(func(t *apply.Turn) error {
 			for _, b := range blocks {
-				dropped, err := t.DropBlock(b, w.flagged, caughtUp)
+				dropped, err := t.DropBlock(b, w.flagged, at)
 				if err != nil {
 					return err
 				}
@@ -133,8 +140,8 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (
 }
 
 // flagElsewhere flags the writes of a window that also stand in a block which is not replaced. It looks at the chains of their origin or,
-// with foreign set, at all others. Only writes that clients signed can stand there.
-func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, foreign bool) error {
+// with foreign set, at all others. Only writes that clients signed can stand there. It shows each write of the origin's chains to see.
+func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, foreign bool, see func(*record.Write)) error {
 	var others []span
 	d := c.loop.Chains.Load()
 	for id, end := range d.Ends {
@@ -145,6 +152,9 @@ func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKe
 	}
 	return eachBlock(v, others, func(b *record.Block) error {
 		for _, write := range b.Writes {
+			if b.Origin == origin {
+				see(write)
+			}
 			if b.Origin == origin || write.Sig != nil {
 				w.set(write.ID(), true)
 			}

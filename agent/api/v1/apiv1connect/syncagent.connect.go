@@ -670,7 +670,7 @@ type AgentClient interface {
 	// Scrub makes the agent rewrite its store at the next start, so that no byte of deleted or withdrawn values is left.
 	Scrub(context.Context, *connect.Request[v1.ScrubRequest]) (*connect.Response[v1.ScrubResponse], error)
 	// ResetClock sets agent time, which never goes back by itself, to the clock of the host. Use it after that clock ran ahead.
-	// What was written ahead of time is hidden until it is due.
+	// It withdraws what this agent wrote ahead of time, and fails if a member that answers keeps that.
 	ResetClock(context.Context, *connect.Request[v1.ResetClockRequest]) (*connect.Response[v1.ResetClockResponse], error)
 	// Backup streams one state of the store: signed policies, blocks and the entries that the caller may read, compressed
 	// by zstd. Writes continue. syncagent restore-backup makes a store of it. If values that the agent may read are damaged or
@@ -846,7 +846,7 @@ type AgentHandler interface {
 	// Scrub makes the agent rewrite its store at the next start, so that no byte of deleted or withdrawn values is left.
 	Scrub(context.Context, *connect.Request[v1.ScrubRequest]) (*connect.Response[v1.ScrubResponse], error)
 	// ResetClock sets agent time, which never goes back by itself, to the clock of the host. Use it after that clock ran ahead.
-	// What was written ahead of time is hidden until it is due.
+	// It withdraws what this agent wrote ahead of time, and fails if a member that answers keeps that.
 	ResetClock(context.Context, *connect.Request[v1.ResetClockRequest]) (*connect.Response[v1.ResetClockResponse], error)
 	// Backup streams one state of the store: signed policies, blocks and the entries that the caller may read, compressed
 	// by zstd. Writes continue. syncagent restore-backup makes a store of it. If values that the agent may read are damaged or

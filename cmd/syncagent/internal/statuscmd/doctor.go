@@ -3,6 +3,7 @@
 package statuscmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ with that one. The exit code is 1 if a check fails or something differs, and 0 f
 	}
 	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")
 	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "at the next start, erase the bytes of values that have left the history")
-	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to the system clock")
+	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to the system clock, and withdraw its writes from the future")
 	cmd.MarkFlagsMutuallyExclusive("scrub", "reset-clock", "bundle")
 	return cmd
 }
@@ -115,26 +116,31 @@ func diagnoseRemote(ctx context.Context, env *cli.Env) error {
 	return showFindings(env, findings)
 }
 
+// resetTime is how long a reset may take without --timeout. The agent rewrites a part of its log.
+const resetTime = 10 * time.Minute
+
 func resetClock(ctx context.Context, env *cli.Env) error {
-	r, err := cli.Ask(ctx, env, env.Agent().Agent.ResetClock, &apiv1.ResetClockRequest{})
+	r, err := cli.AskWithin(ctx, cmp.Or(env.Timeout, resetTime), env.Agent().Agent.ResetClock, &apiv1.ResetClockRequest{})
 	if err != nil {
 		return err
 	}
+	if hidden := r.GetHidden(); len(hidden) > 0 {
+		return api.Errorf(api.CodeOldVersion, "the agent has set its clock back, but is too old to withdraw its writes from the future: %s", cli.Some(hidden)).
+			WithHint("upgrade and restart it, and repeat the command before %s", r.GetUntil().AsTime().Format(time.RFC3339))
+	}
 	result := map[string]any{"back_s": r.GetBackS()}
-	until := r.GetUntil().AsTime().Format(time.RFC3339)
-	if len(r.GetHidden()) > 0 {
-		result["hidden"], result["until"] = r.GetHidden(), until
+	if len(r.GetWithdrawn()) > 0 {
+		result["withdrawn"] = r.GetWithdrawn()
 	}
 	env.Show(result, func() {
 		back := time.Duration(r.GetBackS() * float64(time.Second))
-		if back == 0 {
-			fmt.Fprintln(env.Stdout, "the agent's clock is not ahead of this host's; nothing is changed")
-			return
+		if back > 0 {
+			fmt.Fprintf(env.Stdout, "set the agent's clock back by %s\n", back.Round(time.Second))
 		}
-		fmt.Fprintf(env.Stdout, "set the agent's clock back by %s; values written ahead of time are hidden until their time has come\n", back.Round(time.Second))
-		if len(r.GetHidden()) > 0 {
-			fmt.Fprintf(env.Stdout, "they then replace newer writes: if you write one of these paths before %s, write it again after that time:\n  %s\n",
-				until, strings.Join(r.GetHidden(), "\n  "))
+		if len(r.GetWithdrawn()) > 0 {
+			fmt.Fprintf(env.Stdout, "withdrew the writes from the future; repeat those that you still want:\n  %s\n", strings.Join(r.GetWithdrawn(), "\n  "))
+		} else if back == 0 {
+			fmt.Fprintln(env.Stdout, "the agent's clock is not ahead of this host's; nothing is changed")
 		}
 	})
 	return nil
