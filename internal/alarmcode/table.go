@@ -373,7 +373,7 @@ var (
 	MirrorUnchecked = define(Kind{
 		Code:   "mirror-unchecked",
 		Means:  "a mirror or template of 0.7.0 or earlier has put files in place that its check could not see",
-		Detail: "`--wait` with `--for mirrored` or `--for triggered` fails for its paths, and waves do not count this host",
+		Detail: "A wait for its files or commands fails, and waves do not count this host",
 		Hint:   "run the check by hand; once the mirror runs a later release, the next change that passes the check ends the alarm",
 	})
 	MirrorTooOpen = define(Kind{

@@ -38,7 +38,7 @@ func (b balancers) which(script string) []string {
 	})
 }
 
-const editSettings = "syncagent edit /config/haproxy/haproxy.cfg --wait all --for triggered"
+const editSettings = "syncagent edit /config/haproxy/haproxy.cfg --wait all"
 
 // readBackends: web3 comes from a setup with one file.
 func readBackends(r *reader) {
@@ -131,6 +131,6 @@ func troubleBalancers(r *reader) {
 
 	r.run(first[0], "systemctl kill --signal=CONT syncagent; systemctl start haproxy")
 	r.each(onEach(threeHosts, "systemctl start register-web"), r.run)
-	r.host("admin").soon("syncagent rm -f /backends/web/red2 --wait all")
+	r.host("admin").soon("syncagent rm -f /backends/web/red2 --wait all --for stored")
 	r.run("admin", "EDITOR='sed -i /typo/d' "+editSettings)
 }

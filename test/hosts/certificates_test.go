@@ -166,7 +166,7 @@ web1: syncagent hosts >hosts; ! grep certificate- hosts`,
 func certificatesDeliver(r *reader, hosts string) {
 	r.run("lab", "ip link set vb-web2 down")
 	r.host("web1").soon("syncagent peers | grep web2 | grep away")
-	r.run("web1", renew+" --cert-name www.example.com; syncagent put /demo/a b --wait connected")
+	r.run("web1", renew+" --cert-name www.example.com; syncagent put /demo/a b --wait connected --for stored")
 	r.host("web1").soon(servesWWW + strings.Replace(hosts, "web2", "", 1))
 	r.run("lab", "ip link set vb-web2 up")
 	r.eachSoon("web1: " + servesWWW + hosts + "; " + servesShop + hosts + "\n" + onEach(hosts, hasLatest))

@@ -69,6 +69,6 @@ syncagent put /config/shop/shop.ini old --wait all`)
 				"web1: cd /srv; mv www www.old; install -d -o syncagent -g syncagent www; touch www/other\n" +
 				onlyMirror(wwwMirror) + until("syncagent status | grep mirror-halted"),
 		},
-		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all", adapt: first},
+		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all --for stored", adapt: first},
 	)
 }

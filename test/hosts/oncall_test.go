@@ -79,7 +79,7 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 
 		example{
 			begins: "systemctl mask", on: all,
-			then: "web1: " + writes("later") + " --wait all\nweb1: syncagent hosts | grep -c mirror-gone | grep 3\n" + serve(all, "fixed"),
+			then: "web1: " + writes("later") + " --wait all --for stored\nweb1: syncagent hosts | grep -c mirror-gone | grep 3\n" + serve(all, "fixed"),
 		},
 		example{begins: "systemctl unmask", on: all, then: serve(all, "later")},
 

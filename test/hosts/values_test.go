@@ -30,13 +30,13 @@ func TestComingFrom(t *testing.T) {
 	r := network(t, 2, 2)
 	r.read("docs/coming-from.md",
 		example{
-			begins: "mkdir -p /etc/systemd/system/app", on: "web2", before: application("app", "env >/run/started-with") + "web1: syncagent put /app/db/host one --wait all",
+			begins: "mkdir -p /etc/systemd/system/app", on: "web2", before: application("app", "env >/run/started-with") + "web1: syncagent put /app/db/host one --wait all --for stored",
 			then: "web2: grep db_host=one /run/started-with\n" +
 				"web1: syncagent put /app/db/host 'it is $two' --wait all --for triggered\nweb2: grep -F 'db_host=it is $two' /run/started-with",
 		},
 		example{begins: "values=", on: "web2", with: map[string]string{"printenv db_host)": "printenv db_host) | grep -F 'it is $two'"}},
 		example{
-			begins: "mkdir -p /etc/syncagent/templates", on: "web2", before: "web1: for site in a b; do syncagent put /sites/$site.example web1:80 --wait all; done",
+			begins: "mkdir -p /etc/syncagent/templates", on: "web2", before: "web1: for site in a b; do syncagent put /sites/$site.example web1:80 --wait all --for stored; done",
 			then: "web2: grep 'proxy_pass http://web1:80' /etc/nginx/conf.d/site-b.example.conf\n" +
 				"web1: syncagent put /sites/a/nested web1:80 --wait all --for triggered\n" +
 				"web1: syncagent rm -f /sites/b.example --wait all --for triggered\nweb2: ls /etc/nginx/conf.d | xargs | grep -x site-a.example.conf",

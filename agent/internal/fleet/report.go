@@ -3,6 +3,7 @@ package fleet
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -65,6 +66,13 @@ func (o Responder) report() *apiv1.HostReport {
 		if m.GetProbeFails() && len(r.FailingProbes) < maxHostAlarms {
 			r.FailingProbes = append(r.FailingProbes, m.GetPrefix())
 		}
+	}
+	for _, m := range mirrors {
+		prefix := m.GetPrefix()
+		if m.GetMode() == api.ModeTemplate { // a template in the store may lie outside the prefix
+			prefix = "/"
+		}
+		r.MirrorPrefixes = append(r.MirrorPrefixes, prefix)
 	}
 	r.RestartLocks = true
 	r.Revision = revision
@@ -134,6 +142,15 @@ func shortText(s string) string {
 	return printable.Only(s)
 }
 
+// narrowedPrefixes returns a short list of prefixes that covers the given ones, and names only what its receiver may read.
+func narrowedPrefixes(all []string, mayRead func(prefix string) bool) []string {
+	withheld := func(text string) bool { return prefixOrRoot(text) != shortText(text) || !mayRead(text) }
+	if len(all) > maxHostServices || slices.ContainsFunc(all, withheld) {
+		return []string{"/"}
+	}
+	return all
+}
+
 // narrowed returns a report without the texts that can name paths which its receiver may not read.
 func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
 	out := &apiv1.HostReport{
@@ -161,6 +178,7 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 		}
 		out.FailingProbes = append(out.FailingProbes, shortText(prefix))
 	}
+	out.MirrorPrefixes = narrowedPrefixes(r.GetMirrorPrefixes(), mayRead)
 	out.RestartLocks = r.GetRestartLocks()
 	out.Revision = r.GetRevision()
 	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {

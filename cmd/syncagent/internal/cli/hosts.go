@@ -127,6 +127,16 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 	FittedTable(w, head, rows, table.Width)
 }
 
+// Readers returns the peer IDs of the members that may read a path. The policy must have the rights at that path.
+func Readers(policy *Policy, path string) (ids []string) {
+	for _, host := range policy.Members() {
+		if policy.May(host.Key, acl.Read, path) {
+			ids = append(ids, host.Key.String())
+		}
+	}
+	return ids
+}
+
 // NonReaders returns the sorted names of the members that were not asked about a prefix, and may not read it. The policy must have the
 // rights at the prefix.
 func NonReaders(policy *Policy, prefix string, asked []*apiv1.HostProgress) (names []string) {

@@ -46,7 +46,7 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
   syncagent import ./conf /conf --delete --diff
 
   # Deploy it, and wait until all hosts have reloaded
-  syncagent import ./conf /conf --delete --wait all --for triggered
+  syncagent import ./conf /conf --delete --wait all
 
   # Publish a certificate of certbot, whose files are links
   syncagent import /etc/letsencrypt/live/www /certs/web --follow-links

@@ -21,7 +21,7 @@ import (
 var (
 	treeParts  = []string{"web", "db", "notes"}
 	waitForms  = []string{"1", "2", "all", "connected", "db1", "web1,db1", "web1,ci"}
-	waitStages = []string{"stored", "mirrored", "triggered"}
+	waitStages = []string{"stored", "mirrored", "triggered", ""} // the last has no --for
 )
 
 // TestImportWait compares the exit code of `import --wait` with what the stores, files and applications of the hosts have.
@@ -162,20 +162,29 @@ func (d *delivery) edit(parts []string) {
 func (d *delivery) row(when string, changed ...string) {
 	for _, stage := range waitStages {
 		for _, form := range waitForms {
+			byNumber := form == "1" || form == "2"
+			allowed := func() bool {
+				if stage == "" && byNumber {
+					return d.inspect("stored").allow(form, changed)
+				}
+				return d.inspect(stage).allow(form, changed)
+			}
 			d.edit(changed)
-			r := d.depot.try("import", filepath.Join(d.dir, "conf"), "/conf", "--wait", form, "--for", stage, "--timeout", "3s")
-			atReturn := d.inspect(stage).allow(form, changed)
+			r := d.depot.try("import", filepath.Join(d.dir, "conf"), "/conf", "--wait", form, "--for="+stage, "--timeout", "3s")
+			atReturn := allowed()
 			time.Sleep(time.Second)
 			want := cli.ExitReplicas
-			if atReturn || d.inspect(stage).allow(form, changed) {
+			if atReturn || allowed() {
 				want = cli.ExitOK
 			}
 			cell := fmt.Sprintf("%s, %s, changed %v, --wait %s --for %s", d.t.Name(), when, changed, form, stage)
 			d.t.Logf("%s: %d", cell, r.code)
-			byNumber := form == "1" || form == "2"
-			dbUnknown := d.trouble == "off" && byNumber && stage != "stored" && !slices.Equal(changed, []string{"web"})
+			dbUnknown := d.trouble == "off" && byNumber && stage != "stored" && stage != "" && !slices.Equal(changed, []string{"web"})
 			noReader := d.trouble == "off" && form == "connected" && d.narrow && slices.Equal(changed, []string{"db"})
 			warns := dbUnknown || noReader
+			if noReader && stage == "" {
+				want = cli.ExitReplicas
+			}
 			switch {
 			case r.code != want:
 				d.t.Errorf("%s: want exit code %d\n%s", cell, want, r.stderr)
@@ -214,12 +223,12 @@ func (d *delivery) inspect(stage string) (all holdings) {
 			inFiles := stage != "stored" && part == partOf(h)
 			content := stored["/conf/"+part+"/main"]
 			if inFiles {
-				file := map[string]string{"mirrored": "files/main", "triggered": "loaded"}[stage]
+				file := map[string]string{"mirrored": "files/main", "triggered": "loaded", "": "loaded"}[stage]
 				text, err := os.ReadFile(filepath.Join(h.dir, file))
 				must(d.t, err)
 				content = string(text)
 			}
-			one := holding{host: h.name, part: part, answers: h.running(), works: inFiles || stage == "stored"}
+			one := holding{host: h.name, part: part, answers: h.running(), works: inFiles || stage == "stored" || stage == ""}
 			one.has = one.answers && content == d.source[part]
 			one.confirms = one.has && !(inFiles && h == d.db && d.trouble == "paused")
 			all = append(all, one)

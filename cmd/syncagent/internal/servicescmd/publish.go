@@ -28,11 +28,12 @@ type release struct {
 }
 
 func (o applyOptions) writer(ctx context.Context, env *cli.Env) (*writer.Writer, error) {
-	options := writer.Options{Wait: o.wait}
-	if o.wait != "" {
-		options.Stage = "triggered"
+	w, err := writer.New(ctx, env, writer.Options{Wait: o.wait})
+	if err != nil {
+		return nil, err
 	}
-	return writer.New(ctx, env, options)
+	w.RequireMirrors(defaultWait)
+	return w, nil
 }
 
 // publish signs and writes a file, unless that would bring nothing new. It fails with CodePrecondition if the copies are not those that the release replaces.

@@ -17,7 +17,7 @@ import (
 	"syncagent/internal/shell"
 )
 
-// defaultWait is how long --wait waits without --timeout. Each step of the waves restarts services.
+// defaultWait is how long --wait waits at least without --timeout. Each step of the waves restarts services.
 const defaultWait = 5 * time.Minute
 
 // delivery is a file that has been published. The zero value is none.
@@ -33,7 +33,6 @@ func (d delivery) await(ctx context.Context, env *cli.Env) error {
 	if len(d.paths) == 0 || !d.writer.Waits() {
 		return nil
 	}
-	env.Timeout = cmp.Or(env.Timeout, defaultWait)
 	if err := d.writer.AwaitHosts(ctx); err != nil {
 		return d.withMissingRules(ctx, env, err)
 	}

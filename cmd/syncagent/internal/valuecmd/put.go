@@ -44,7 +44,7 @@ for secrets: other users of the host can see the arguments of a process.`,
   syncagent put /conf/motd 'Maintenance on Friday'
 
   # Store a private key, and wait until all hosts have reloaded
-  syncagent put /certs/web/tls.key @tls.key --mode 0600 --wait all --for triggered
+  syncagent put /certs/web/tls.key @tls.key --mode 0600 --wait all
 
   # Store a value that expires
   date | syncagent put /hosts/web1/seen - --ttl 1h`,

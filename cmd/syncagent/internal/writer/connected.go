@@ -1,19 +1,19 @@
 package writer
 
 import (
+	"context"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// noteConnected takes the answer about one part. It fails if --wait connected has left out a host that has answered about an earlier
+// noteAnswered takes the answer about one part. It fails if --wait connected has left out a host that has answered about an earlier
 // part: that host may have half of the change.
-func (a *awaiting) noteConnected(r *apiv1.WaitResponse) error {
-	if !a.wait.GetConnected() {
-		return nil
-	}
+func (a *awaiting) noteAnswered(r *apiv1.WaitResponse) error {
 	var lost []string
 	for _, name := range r.GetUnreached() {
 		if slices.Contains(a.answered, name) {
@@ -27,11 +27,41 @@ func (a *awaiting) noteConnected(r *apiv1.WaitResponse) error {
 			WithHint("the others get it as soon as they are connected; `syncagent hosts PATH` shows the progress")
 	}
 	for i, h := range r.GetHosts() {
-		if i > 0 && !slices.Contains(a.answered, h.GetName()) { // the first is this host
+		if i == 0 {
+			a.agentID = h.GetPeerId()
+		} else if !slices.Contains(a.answered, h.GetName()) {
 			a.answered = append(a.answered, h.GetName())
 		}
 	}
 	return nil
+}
+
+// checkAlone follows a wait in which no other host has answered.
+func (a *awaiting) checkAlone(ctx context.Context, e *expected) error {
+	if !a.wait.GetConnected() || len(a.answered) > 0 {
+		return nil
+	}
+	if !a.plain {
+		a.warnUnreached(a.unreached)
+		return nil
+	}
+	return e.eachPart(func(part []pathVersion) error {
+		return a.needsNoOther(ctx, a.question(part, nil), "stored here")
+	})
+}
+
+// needsNoOther fails for a question to the connected hosts that only this host has answered, unless --wait all would ask no more: there
+// are no other readers, or only invited ones that have stopped. Known says what this host alone has confirmed.
+func (w *Writer) needsNoOther(ctx context.Context, question *apiv1.WaitRequest, known string) error {
+	question = proto.CloneOf(question)
+	question.Connected = false
+	question.Stage = apiv1.Stage_STAGE_STORED
+	r, err := w.askWait(ctx, question, lookTime)
+	if err != nil || r.GetDone() {
+		return err
+	}
+	return api.Errorf(api.CodeReplicas, "%s, but no other host was reached; not connected: %s", known, cli.Some(r.GetLacking())).
+		WithHint("`syncagent hosts --connections` shows the connections. To accept the word of this host alone, add --for stored")
 }
 
 // warnUnreached says that --wait connected has succeeded on this host alone, if there are other readers.

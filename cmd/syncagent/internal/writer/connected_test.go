@@ -43,7 +43,7 @@ func TestWaitForConnectedHostsOverSeveralWrites(t *testing.T) {
 		agent := scriptedWaits{answers: make(chan *apiv1.WaitResponse, 2)}
 		_, handler := apiv1connect.NewKVHandler(agent)
 		var stderr strings.Builder
-		w, err := New(t.Context(), &cli.Env{Socket: clitest.Serve(t, handler), Stderr: &stderr}, Options{Wait: "connected"})
+		w, err := New(t.Context(), &cli.Env{Socket: clitest.Serve(t, handler), Stderr: &stderr}, Options{Wait: "connected", Stage: "stored"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,7 +29,7 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 	}
 	res.changed = res.changed || written
 	for _, h := range r.GetHosts() {
-		if len(named) > 0 && !slices.Contains(named, h.GetPeerId()) {
+		if !isAwaited(h, named) {
 			continue
 		}
 		its := res.hosts[h.GetPeerId()]
@@ -83,10 +84,12 @@ func hostsHave(n int) string {
 // NoteResult says how many hosts AwaitHosts has seen at the stage. Only a terminal gets that for a plain --wait: cron would mail it.
 func (w *Writer) NoteResult() {
 	stage := w.wait.GetStage()
-	if w.env.JSON() || (stage == apiv1.Stage_STAGE_STORED && !w.env.StderrIsTerminal()) {
+	terminalOnly := w.furthest || stage == apiv1.Stage_STAGE_STORED
+	if w.env.JSON() || (terminalOnly && !w.env.StderrIsTerminal()) {
 		return
 	}
-	if text := w.result.text(stage); text != "" {
+	text := cmp.Or(w.result.text(stage), w.copies.text(apiv1.Stage_STAGE_STORED))
+	if text != "" {
 		w.env.Note("%s", text)
 	}
 }

@@ -18,8 +18,7 @@ func (a *awaiting) passesAsWhole(ctx context.Context, part []pathVersion, r *api
 	}
 	var refusing []string
 	for _, h := range r.GetHosts() {
-		awaited := len(named) == 0 || slices.Contains(named, h.GetPeerId())
-		if awaited && refuses(h) && !slices.Contains(a.judgedAll, h.GetPeerId()) {
+		if isAwaited(h, named) && refuses(h) && !slices.Contains(a.judgedAll, h.GetPeerId()) {
 			refusing = append(refusing, h.GetPeerId())
 		}
 	}

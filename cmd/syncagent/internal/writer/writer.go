@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -57,12 +58,17 @@ type Writer struct {
 	bytes, slotBytes int         // of ops
 	expiries         Expiries    // of ops
 
-	wait      *apiv1.WaitRequest // nil without --wait
-	own       expected           // the writes of this command
-	unchanged expected           // see Expect
-	scope     string             // the longest prefix that covers the paths of both; empty: there are none
-	awaited   []string           // the IDs of the hosts that have confirmed something in Await
-	result    result             // of Await
+	wait     *apiv1.WaitRequest // nil without --wait
+	plain    bool               // --wait has no number and no --for, so it fails if no other host can confirm the result
+	furthest bool               // with plain: a host without a mirror need only store the change
+	patience time.Duration      // the first round of askWhileBusy; 0: the agent's timeout ends the wait
+
+	own       expected // the writes of this command
+	unchanged expected // see Expect
+	scope     string   // the longest prefix that covers the paths of both; empty: there are none
+	awaited   []string // the IDs of the hosts that have confirmed something in Await
+	result    result   // of Await
+	copies    result   // with furthest: of the wait for STAGE_STORED
 	warnings  warnings
 	planned   Spool // the paths that a dry run would write
 }
@@ -70,8 +76,7 @@ type Writer struct {
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
 func New(ctx context.Context, env *cli.Env, o Options) (w *Writer, err error) {
 	w = &Writer{env: env, keyFile: o.Key}
-	w.wait, err = waitRequest(ctx, env, o.Wait, o.Stage)
-	if err != nil {
+	if err := w.setWait(ctx, o); err != nil {
 		return nil, err
 	}
 	w.agent, err = o.Agent(env)

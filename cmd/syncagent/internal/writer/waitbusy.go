@@ -1,0 +1,79 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
+)
+
+// askWhileBusy waits for mirrors in rounds, until the result stands or a whole round shows no sign of work. Each host ends its checks
+// and commands at their own timeouts, so that sets the limit.
+//
+// The first round has a fixed length. For the others the agent adds the time of splay, waves and probes, which costs it a question to
+// every host.
+func (a *awaiting) askWhileBusy(ctx context.Context, question *apiv1.WaitRequest) (*apiv1.WaitResponse, error) {
+	var before *apiv1.WaitResponse
+	wasBusy := false
+	for timeout := a.patience; ; timeout = 0 {
+		began := time.Now()
+		r, err := a.askOnce(ctx, question, timeout)
+		if err != nil {
+			return nil, err
+		}
+		keepLost(r, before)
+		endedEarly := time.Since(began) < cmp.Or(timeout, waitTime)-time.Second // the agent's clock may run a little faster
+		if r.GetDone() || endedEarly || allFinished(r, question.GetHosts()) {
+			return r, nil
+		}
+		busy := a.anyBusy(ctx, r, question.GetPaths())
+		if before != nil && !busy && !wasBusy && !advanced(before, r) {
+			return r, nil
+		}
+		before, wasBusy = r, busy
+	}
+}
+
+// advanced reports whether a host has got further between two answers.
+func advanced(before, now *apiv1.WaitResponse) bool {
+	steps := func(h *apiv1.HostProgress) int64 { return h.GetMirrored() + h.GetTriggered() }
+	earlier := map[string]int64{}
+	for _, h := range before.GetHosts() {
+		earlier[h.GetPeerId()] = steps(h)
+	}
+	return slices.ContainsFunc(now.GetHosts(), func(h *apiv1.HostProgress) bool { return steps(h) > earlier[h.GetPeerId()] })
+}
+
+// anyBusy reports whether a host checks, reloads or probes. Hosts that were not named count too: one of them may be the canary.
+func (a *awaiting) anyBusy(ctx context.Context, r *apiv1.WaitResponse, paths []string) bool {
+	busy := map[string]bool{}
+	for _, h := range r.GetHosts() {
+		if h.GetError() == "" && h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED {
+			busy[h.GetPeerId()] = true
+		}
+	}
+	if len(busy) == 0 {
+		return false
+	}
+	fleet, _ := cli.Ask(ctx, a.env, a.agent.Fleet.Hosts, &apiv1.HostsRequest{}) // without an answer, no host is known to be stuck
+	for _, h := range fleet.GetHosts() {
+		if isStuck(h.GetReport(), paths) {
+			delete(busy, h.GetPeerId())
+		}
+	}
+	return len(busy) > 0
+}
+
+// isStuck reports whether a mirror of the paths waits for something without a time limit. It still says that it is about to reload.
+func isStuck(report *apiv1.HostReport, paths []string) bool {
+	covers := func(prefix string) bool {
+		return slices.ContainsFunc(paths, func(path string) bool { return record.Covers(cmp.Or(prefix, "/"), path) })
+	}
+	return slices.ContainsFunc(report.GetLockWaits(), func(w *apiv1.LockWait) bool { return covers(w.GetPrefix()) }) ||
+		slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.MirrorOverdue && covers(a.GetPrefix()) })
+}
