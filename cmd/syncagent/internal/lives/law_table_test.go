@@ -49,8 +49,6 @@ var table = []row{
 	{of: "put", line: "put $P/sec/b changed --if-version $OLD", promise: "that was the newest version", refused: true},
 	{of: "put", line: "put $P/sec/b changed --if-version $NEW", promise: "all readers get the value", effect: changed},
 	{of: "put", line: "put $P/sec/b changed --wait all --timeout 3s", promise: "all readers have the value", remote: true, effect: changed, atOnce: depotHasIt},
-	{of: "put", line: "put /private/$CLIENT v --wait 2 --timeout 3s", promise: "two hosts have the value", refused: true, after: runs("batch $D/undo"),
-		before: writes("undo", `{"op":"delete","path":"/private/$CLIENT"}`)},
 	{of: "batch", line: "batch $D/ops --wait 2 --timeout 3s", promise: "two hosts have each of the changes", remote: true,
 		before: writes("ops", `{"op":"put","path":"$P/pub/a","value":"changed"}`+"\n"+`{"op":"put","path":"$P/sec/b","value":"changed"}`),
 		effect: changed.with(values{"pub/a": "changed"}), atOnce: depotHasIt},
@@ -276,6 +274,9 @@ var table = []row{
 	{of: "Agent.ResumePeers", request: `{}`, promise: "the host connects again", before: runs("peers pause"), atOnce: reconnects},
 	{of: "leave", line: "leave --timeout 2s", promise: "hosts that stay have its values and its policy", remote: true,
 		before: putsChanged, prepared: changed, atOnce: all(depotHasIt, policyHasLeft)},
+	// Only this host has the delete that follows the next row, so the rows in which leave succeeds come first.
+	{of: "put", line: "put /private/$CLIENT v --wait 2 --timeout 3s", promise: "two hosts have the value", refused: true, after: runs("batch $D/undo"),
+		before: writes("undo", `{"op":"delete","path":"/private/$CLIENT"}`)},
 	{of: "leave", line: "leave --timeout 2s", promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
 	{of: "Membership.Leave", request: `{"timeout":"2s"}`, promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
 

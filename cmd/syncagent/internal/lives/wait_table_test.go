@@ -170,7 +170,11 @@ func (d *delivery) row(when string, changed ...string) {
 				return d.inspect(stage).allow(form, changed)
 			}
 			d.edit(changed)
-			r := d.depot.try("import", filepath.Join(d.dir, "conf"), "/conf", "--wait", form, "--for="+stage, "--timeout", "3s")
+			command := []string{"import", filepath.Join(d.dir, "conf"), "/conf", "--wait", form, "--timeout", "3s"}
+			if stage != "" {
+				command = append(command, "--for", stage)
+			}
+			r := d.depot.try(command...)
 			atReturn := allowed()
 			time.Sleep(time.Second)
 			want := cli.ExitReplicas
