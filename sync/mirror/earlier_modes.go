@@ -29,7 +29,7 @@ func (s *session) adoptEarlierModes(use purpose) error {
 		return nil
 	}
 	text, err := s.state.ReadFile(modesFile)
-	upgraded := errors.Is(err, fs.ErrNotExist) && s.j.FileCount() > 0
+	upgraded := errors.Is(err, fs.ErrNotExist) && hasOwnFiles(s.j)
 	if upgraded && s.o.publishes() {
 		if err := s.acceptUnpublishedModes(); err != nil {
 			return err
@@ -47,6 +47,12 @@ func (s *session) adoptEarlierModes(use purpose) error {
 		s.o.Log.Warn("cannot record the mirror's file_mode, so the next start may leave a change of modes out", "dir", s.o.Dir, "error", err)
 	}
 	return nil
+}
+
+// hasOwnFiles is false for a new journal, even if that has adopted files.
+func hasOwnFiles(j *journal.Journal) (has bool) {
+	j.EachBase(func(_ string, b plan.Base) { has = has || !b.Adopted() })
+	return has
 }
 
 // acceptUnpublishedModes records the modes of the files whose chmod only Options.PreserveMode would publish.

@@ -83,3 +83,14 @@ func TestUpgradePublishesNoEarlierChmod(t *testing.T) {
 		b.expectStored("after an edit", map[string]uint16{"script": 0o755})
 	}
 }
+
+func TestFirstRunIsNoUpgrade(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.opt.FileMode, b.opt.PreserveMode = 0o640, true
+	b.withMode("script", "1", 0o755)
+	b.push()
+	if notes := b.notesOfPush(); notes != "" {
+		t.Error(notes)
+	}
+}

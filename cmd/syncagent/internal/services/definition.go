@@ -42,7 +42,7 @@ func (d *Definition) String() string {
 }
 
 func (d *Definition) equal(other *Definition) bool {
-	return d.Service == other.Service && maps.Equal(d.Flags, other.Flags)
+	return d.Service == other.Service && maps.Equal(d.settings(), other.settings())
 }
 
 // stateOf returns the state directory of a directory or file. It is the same for every service that keeps this destination.

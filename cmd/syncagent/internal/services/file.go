@@ -170,5 +170,8 @@ func (d *Definition) settings() map[string]string {
 		all = map[string]string{"source": d.From, "destination": d.To}
 	}
 	maps.Copy(all, d.Flags)
+	if all["preserve-mode"] == "true" { // 0.9.0 has recorded what is the default now, and an upgrade must start no trial
+		delete(all, "preserve-mode")
+	}
 	return all
 }

@@ -41,3 +41,13 @@ func TestEverySettingIsQuietOrRestarts(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordedPreserveModeIsNoChange(t *testing.T) {
+	t.Parallel()
+	with := func(flags map[string]string) []Definition { return []Definition{{Flags: flags}} }
+	for recorded, want := range map[string]int{"true": 0, "false": 1} {
+		if got := Compare(with(map[string]string{"preserve-mode": recorded}), with(nil)); len(got) != want {
+			t.Errorf("from %s to the default: %v", recorded, got)
+		}
+	}
+}
