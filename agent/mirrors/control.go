@@ -64,6 +64,10 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		return nil, err
 	}
 	granted := holds(now.GetHolds()).grantedBy(request)
+	if request.GetAllHosts() && granted.has(apiv1.MirrorHold_KIND_TOO_OPEN) {
+		return nil, api.Errorf(api.CodePrecondition, "mirror %s only has files that are wider than file_mode, and each host closes its own", title).
+			WithHint("run the command without --all-hosts on each host that has the alarm mirror-too-open")
+	}
 	removesText := one.direction() == api.ModeTemplate && granted.has(apiv1.MirrorHold_KIND_REMOVALS)
 	needsYes := removesText || granted.needYes(request.GetAllHosts())
 	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && needsYes}

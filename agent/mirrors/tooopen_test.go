@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"os"
 	"path/filepath"
@@ -29,14 +28,8 @@ func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
 	c, m := config.Default(), config.DefaultMirror()
 	c.DataDir, c.Network = t.TempDir(), record.NetworkID{1}.String()
 	m.Name, m.Prefix, m.Dir = "web", "/p", t.TempDir()
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	store, err := crdtstore.Open(crdtstore.Options{Dir: c.DataDir, Network: record.NetworkID{1}, Key: key, Log: quiet()})
-	must(err)
-	stopped := make(chan error, 1)
-	go func() { stopped <- store.Run(t.Context()) }()
-	t.Cleanup(func() { must(errors.Join(<-stopped, store.Close())) })
-	_, err = store.Write(t.Context(), []crdtstore.Op{{Path: "/p/users", Value: []byte("1"), Mode: 0o644}})
-	must(err)
+	store := loneStore(t)
+	write(t, store, crdtstore.Op{Path: "/p/users", Value: []byte("1"), Mode: 0o644})
 	alarms := alarm.New(quiet())
 	start := func() (set *Set, stop func()) {
 		c.Mirrors = []config.MirrorConfig{m}
@@ -68,8 +61,9 @@ func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
 	set, stop := start()
 	defer stop()
 	eventually(t, "the alarm", raised)
-	if !hasMode(0o644) {
-		t.Error("the upgrade has closed the file")
+	_, err = set.Confirm(t.Context(), &apiv1.ConfirmMirrorRequest{Name: "web", AllHosts: true}, mayWriteAll)
+	if err == nil || !hasMode(0o644) {
+		t.Errorf("the file is closed, or a confirmation claims to close it on all hosts: %v", err)
 	}
 	_, err = set.Confirm(t.Context(), &apiv1.ConfirmMirrorRequest{Name: "web", Ask: true}, nil)
 	must(err)

@@ -118,3 +118,16 @@ func TestMaskThatWasOpenedByHandStaysWithTheMode(t *testing.T) {
 		}
 	}
 }
+
+func TestMaskDoesNotOpenAPublishedValue(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModePush)
+	b.opt.PreserveMode = true
+	b.withMode("key", "1", 0o600)
+	b.push()
+	if err := unix.Setxattr(b.path("key"), aclAttribute, teamACL(6, 0, 4, 0), 0); err != nil {
+		t.Skip("the file system has no access control lists:", err)
+	}
+	b.push()
+	b.expectStored("after setfacl", map[string]uint16{"key": 0o600})
+}

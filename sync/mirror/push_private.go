@@ -29,6 +29,9 @@ func (h *hazards) noteFile(i *plan.Item) {
 	}
 	i.Closed = h.closedAt(layout.Parent(i.Path))
 	i.Published = isOwn(*i) && (i.HasDesired || i.Absence == plan.Withdrawn)
+	if i.Published && filemode.Private(i.Desired.SourceMode) && h.dir.files().ShowsOnlyMask(i.Path, i.OnDisk.Mode) {
+		i.Closed |= 0o070 // setfacl for one user must not open the value to a group
+	}
 	if i.IsExposed() {
 		h.exposed[i.Path] = true
 	}

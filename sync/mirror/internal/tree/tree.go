@@ -266,6 +266,15 @@ func (t *Tree) DirAccess(dir string) fs.FileMode {
 	return info.Mode().Perm() & t.permissions(layout.Join(dir, "."), info)
 }
 
+// ShowsOnlyMask reports whether a file with this mode seems readable for its group, although that is the mask of its access control list.
+func (t *Tree) ShowsOnlyMask(path string, mode fs.FileMode) bool {
+	if mode&0o044 != 0o040 {
+		return false
+	}
+	info, err := t.Lstat(path)
+	return err == nil && t.permissions(path, info)&0o040 == 0
+}
+
 // same reports whether the file's content has this hash. It reads the file only if that may have changed since the last time.
 func (t *Tree) same(path string, now plan.Fingerprint, h plan.Hash) (bool, error) {
 	known := now
