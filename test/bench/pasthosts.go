@@ -38,7 +38,7 @@ func pastHosts(_ string, _ sizes, r results) error {
 	resting, err := processorFor(old, func() error { settle(); return nil })
 	check(err)
 	r["past memory"], r["past rest"] = memoryOf(old, "VmRSS"), 100*resting.Seconds()/time.Since(began).Seconds()
-	for _, command := range []string{"hosts", "acl show", "acl pending", "acl invite", "acl invite @hosts", "acl retire invite-hosts-2", "acl revoke new --drop -y"} {
+	for _, command := range []string{"hosts", "acl show", "acl pending", "acl invite", "acl invite @hosts", "acl retire invite-hosts-2", "acl revoke new -y"} {
 		old.Must(strings.Fields(command)...)
 	}
 	return nil
