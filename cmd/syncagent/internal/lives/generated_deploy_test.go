@@ -63,6 +63,9 @@ func (h *history) perform(d *deploy) {
 			w.deploy = d
 		}
 	}
+	if (d.way == "import" || d.isRollout()) && slices.ContainsFunc(d.change.paths(), h.needsMode) {
+		d.way, d.steps = "batch", "" // it can name the mode of a single path
+	}
 	h.deploys = append(h.deploys, d)
 	h.seen.add("deploy", d.way)
 	args := h.arguments(d)
@@ -143,11 +146,17 @@ func (h *history) arguments(d *deploy) (args []string) {
 	case "rollout":
 		return slices.Concat([]string{"rollout", "start", d.prefix, "--steps", d.steps, "--hold", "2s", "--step-timeout", timeout, "--from"}, h.release(d))
 	}
+	if args[0] == "put" && h.needsMode(first) {
+		args = append(args, "--mode", "default")
+	}
 	if d.waits {
 		args = append(args, "--wait", "all", "--for", "triggered", "--timeout", timeout)
 	}
 	return args
 }
+
+// needsMode reports whether the operator was told that the next put of a path has to name its mode.
+func (h *history) needsMode(p string) bool { return h.stock[p] == nil && slices.Contains(h.erased, p) }
 
 func (h *history) batchFile(change stock) string {
 	var lines []string
@@ -155,6 +164,9 @@ func (h *history) batchFile(change stock) string {
 		op := map[string]string{"op": "delete", "path": p}
 		if change[p] != nil {
 			op["op"], op["value"] = "put", change[p].value()
+		}
+		if change[p] != nil && h.needsMode(p) {
+			op["mode"] = "default"
 		}
 		line, err := json.Marshal(op)
 		must(h.t, err)

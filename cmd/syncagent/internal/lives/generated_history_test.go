@@ -23,6 +23,7 @@ type history struct {
 	stock   stock   // what the store has
 	deploys []*deploy
 	forced  []forcing
+	erased  []string // paths whose mode is forgotten once they have no value
 
 	opened time.Duration // when the chapter began
 	atRest stock         // the values at that time
@@ -264,6 +265,7 @@ func (h *history) erase() {
 	r := h.nodes[0].try("erase", p, "-y")
 	h.book.note("%v", r)
 	h.requireErased(p, r)
+	h.erased = append(h.erased, p)
 }
 
 // removeCertificates removes all files of some mirrors, which hold that until the operator confirms it. Then it brings new ones.
