@@ -226,7 +226,7 @@ var table = []row{
 	{of: "KV.Restore", request: `{"path":"$P/sec/b","version":"$OLD"}`, promise: "all readers get that value", effect: values{"sec/b": firstRound["sec/b"]}},
 	{of: "KV.Clock", line: "put $P/sec/new changed --key $KEY", promise: "a write with that time wins", client: true, effect: values{"sec/new": "changed"}},
 	{of: "KV.Relay", line: "put $P/sec/b changed --key $KEY --if-version $NEW", promise: "all readers get the value", client: true, effect: changed},
-	{of: "Writes.Many", request: `{"writes":[{"ops":[{"put":{"path":"$P/sec/b",` + changedJSON + `}}]},{"ops":[{"put":{"path":"$P/sec/new","if_absent":true}}]}]}`,
+	{of: "Writes.Many", request: `{"writes":[{"ops":[{"put":{"path":"$P/sec/b","mode":384,` + changedJSON + `}}]},{"ops":[{"put":{"path":"$P/sec/new","if_absent":true}}]}]}`,
 		promise: "each write is made or refused as if it came alone", effect: changed},
 	{of: "KV.Wait", request: `{"path":"$P/sec/b","version":"$VERSION","agents":2,"timeout":"1s"}`, promise: "two hosts have the write if it says done",
 		before: putsChanged, prepared: changed, atOnce: ifDone(depotHasIt)},
