@@ -185,7 +185,7 @@ var bugs = []bug{
 
 	// The restart lock.
 	{"lock-without-check", generated(106), []edit{
-		{`r := job.On(ctx, filepath.Join(lc.o.Dir, lc.j.Summary().Generation))`, `if BUG { c.passed(grant); return c.isClear() }; SAME`},
+		{`r := lc.commands.checkLive(ctx, paths)`, `if BUG { c.passed(grant); return c.isClear() }; SAME`},
 	}},
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
 	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},

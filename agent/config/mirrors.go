@@ -64,7 +64,7 @@ type MirrorConfig struct {
 type ChangeConfig struct {
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
-	// put the files in place for the check, and roll them back if it fails: for sudo, docker exec and containers
+	// run the check only with the files in place, and roll them back if it fails; each retry does so again
 	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and roll them back if it fails"`
 	// run after a change is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`

@@ -68,7 +68,11 @@ func (a *applier) applyStep(ctx context.Context, p plan.Plan) error {
 	}
 	removals := p.Removals()
 	err = a.endStep(apply(ctx, p))
+	onlyForCheck := a.checker.mayTakeBack() && !a.o.rollsBack()
 	a.checker.stepEnded()
+	if err == nil && onlyForCheck && a.o.swaps() && !a.o.Triggers.Empty() { // no command may find the generation that was kept for the check
+		err = a.generations.retireOthers()
+	}
 	a.logForced(removals)
 	a.keeper.conclude(err == nil)
 	a.loader.stepEnded()
@@ -152,9 +156,6 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if len(visiblePaths(p, files)) == 0 {
 		return a.placer.replace(p, files) // nothing that anybody could see changes
 	}
-	if err := a.completeGeneration(p, files); err != nil {
-		return fmt.Errorf("stage unchanged files: %w", err)
-	}
 	goesOn, err := a.lockForCheck(ctx, visiblePaths(p, files))
 	if !goesOn {
 		return err
@@ -168,6 +169,9 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	}
 	if err != nil || a.stepper.Refused() {
 		return err
+	}
+	if err := a.completeGeneration(p, files); err != nil {
+		return fmt.Errorf("stage unchanged files: %w", err)
 	}
 	if !a.onTrial() {
 		err = a.loader.oweWithoutTrial(p, files)
@@ -196,7 +200,9 @@ func (a *applier) vet(ctx context.Context, p plan.Plan, files []staged) error {
 	if err := a.checker.checkStaged(ctx, p, files); err != nil || a.stepper.Refused() {
 		return err
 	}
-	return nameStaged(a.site, files, hasDoubtfulName)
+	return nameStaged(a.site, files, func(i plan.Item) bool {
+		return a.o.swaps() || hasDoubtfulName(i) // with a swap, the staging directory is the next generation
+	})
 }
 
 // dryRun implements the type of that name. It reports no errors, because the step itself meets them again.
@@ -213,7 +219,7 @@ func (a *applier) dryRun(ctx context.Context, items []plan.Item) (r trigger.Resu
 	}
 	outdated := a.todo.outdatedWrites()
 	files, err := a.placer.stageAll(ctx, writes, false)
-	if err != nil || a.todo.outdatedWrites() > outdated || a.completeGeneration(p, files) != nil {
+	if err != nil || a.todo.outdatedWrites() > outdated {
 		return r, false
 	}
 	return a.checker.ask(ctx, proposal{plan: p, files: files})
@@ -281,7 +287,10 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 	if err := a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...)); err != nil {
 		return err
 	}
-	return a.pruner.prune(ctx) // the directories of the refused files
+	if err := a.pruner.prune(ctx); err != nil { // the directories of the refused files
+		return err
+	}
+	return a.checker.tookBack(ctx)
 }
 
 // completeGeneration links the unchanged files into the staging directory, if that is the next generation.
@@ -293,7 +302,7 @@ func (a *applier) completeGeneration(p plan.Plan, files []staged) error {
 	if err != nil {
 		return err
 	}
-	if err := a.dir.top.LinkStaged(a.j.Summary().Generation+"/", unstaged(stay, files), a.dir.files(), true); err != nil {
+	if err := a.dir.top.LinkStaged(a.j.Summary().Generation+"/", unstaged(stay, files), a.dir.files()); err != nil {
 		return err
 	}
 	return a.generations.stageChangedDirs(".")

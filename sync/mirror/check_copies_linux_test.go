@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"syncagent/sync/mirror/internal/check"
+	"syncagent/sync/trigger"
 )
 
 // mountMemory mounts a small file system on a directory of the test.
@@ -20,22 +24,39 @@ func mountMemory(t *testing.T, dir, options string) {
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 }
 
-func TestCheckThatWritesBelowTheVariableChangesNoLiveFile(t *testing.T) {
+func TestWhatACheckWritesChangesNoLiveFile(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]string{"passes": "true", "refuses": "false"} {
+	for name, c := range map[string]struct {
+		dir     string
+		swap    Swap
+		inPlace bool
+	}{
+		"the variable":           {dir: stagedUnnamed},
+		"the named variable":     {dir: `"$SYNCAGENT_STAGED"`},
+		"the variable of a swap": {dir: `"$SYNCAGENT_STAGED"`, swap: SwapDirectory},
+		"the directory":          {dir: "."},
+		"a swap":                 {dir: ".", swap: SwapDirectory},
+		"beside the old files":   {dir: `"$SYNCAGENT_STAGED" && cd "$SYNCAGENT_DIR"`},
+		"in place":               {dir: ".", inPlace: os.Geteuid() == 0}, // without root, that has no view
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := checkedBench(t, "true")
-			needAccessTimes(t, b.state)
+			b.opt.Swap = c.swap
 			b.src.write(putMode("/p/d/key", "secret", 0o600), put("/p/env", "live"))
 			b.mustOnce()
-			b.opt.Check = shell("cd " + stagedUnnamed + " && grep -q live env && echo test > env && chmod 666 d/key && " + end)
-			b.src.write(put("/p/a", "2"))
-			if err := b.once(); (err == nil) != (name == "passes") {
-				t.Error(err)
-			}
-			if env, mode := b.files()["env"], b.stat("d/key").Mode&0o777; env != "live" || mode != 0o600 {
-				t.Errorf("the live files have %q and the mode %o", env, mode)
+			for _, end := range []string{"false", "true"} {
+				b.opt.CheckInPlace = c.inPlace
+				b.opt.Check = shell(`cd "$(printenv SYNCAGENT_"DIR")" && cd ` + c.dir +
+					" && grep -q live env && echo test > env && cp env built && chmod 666 d/key && " + end)
+				b.src.write(put("/p/a", end))
+				err := b.once()
+				env, _ := os.ReadFile(b.path("env"))
+				key, _ := os.Stat(b.path("d/key"))
+				_, unbuilt := os.Stat(b.path("built"))
+				if (err == nil) != (end == "true") || string(env) != "live" || key.Mode() != 0o600 || unbuilt == nil {
+					t.Errorf("%s: the live files have %q and the mode %o; built: %v; error: %v", end, env, key.Mode(), unbuilt, err)
+				}
 			}
 		})
 	}
@@ -44,16 +65,21 @@ func TestCheckThatWritesBelowTheVariableChangesNoLiveFile(t *testing.T) {
 func TestCheckThatNeverUsesTheVariableCostsNoCopy(t *testing.T) {
 	t.Parallel()
 	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
-		b := checkedBench(t, "stat -L -c %h same > ../links; false") // it fails with the present files too, so all files are staged
-		check := b.opt.Check
-		b.opt.Swap, b.opt.Check = swap, nil
-		b.src.write(put("/p/same", strings.Repeat("x", 100<<10)))
-		b.mustOnce()
-		b.opt.Check = check
+		b := checkedBench(t, "true")
+		b.opt.Swap = swap
+		b.makeLarge()
 		b.src.write(put("/p/a", "2"))
-		err := b.once()
-		if links, _ := os.ReadFile(b.path("../links")); err == nil || string(links) == "1\n" {
-			t.Errorf("swap %s: %q links, %v", swap, links, err)
+		m := b.mirror()
+		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
+			for _, dir := range check.Copies(m.journalPath) {
+				if _, err := os.Stat(dir); err == nil {
+					t.Errorf("swap %s: there is a copy in %s", swap, dir)
+				}
+			}
+			return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
+		}
+		if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+			t.Error(err)
 		}
 	}
 }
@@ -63,7 +89,7 @@ func TestCheckOfTheVariableOnANearlyFullDisk(t *testing.T) {
 	for name, c := range map[string]struct{ check, want string }{
 		"names it":  {`cd "$SYNCAGENT_STAGED" && test -s large && grep -q 2 a`, "2"},
 		"reads it":  {"cd " + stagedUnnamed + " && test -s large && grep -q 2 a", "2"},
-		"writes it": {"cd " + stagedUnnamed + " && echo test > env", "1"},
+		"writes it": {"cd " + stagedUnnamed + " && echo test > env", "2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,9 +126,9 @@ func TestCheckedChangeWaitsForInodesInTheStateDirectory(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	b.src.write(put("/p/a", "bad"))
+	b.src.write(put("/p/a", "good, but without room for the old file"))
 	eventually(t, "a verdict", func() bool { return m.Status().LastError != "" })
-	if text, _ := os.ReadFile(b.path("a")); string(text) != "good" || !strings.Contains(m.Status().LastError, "df -i") {
+	if text, _ := os.ReadFile(b.path("a")); string(text) != "good" || !strings.Contains(m.Status().LastError, "no space") {
 		t.Fatalf("%q, %+v", text, m.Status())
 	}
 	must(t, os.RemoveAll(filler))

@@ -27,6 +27,7 @@ type viewBench struct {
 	mu         sync.Mutex
 	hasView    bool
 	acceptsAll bool     // the check passes whatever the file has
+	outage     bool     // it fails whatever the file has
 	runs       []string // "view", or the command and the live file a
 }
 
@@ -64,7 +65,7 @@ func (b *viewBench) command(_ context.Context, c trigger.Command, _ []byte, _ []
 	}
 	live, _ := os.ReadFile(b.path("a"))
 	b.runs = append(b.runs, c.Args[0]+" "+string(live))
-	if strings.Contains(string(live), "bad") && !b.acceptsAll {
+	if b.outage || (strings.Contains(string(live), "bad") && !b.acceptsAll) {
 		return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
 	}
 	return trigger.Result{}
@@ -105,7 +106,7 @@ func TestChangeWithoutAViewIsCheckedInPlace(t *testing.T) {
 	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
 		withoutViews(t, func(o *Options) { o.Swap, o.Trial = swap, []string{"load"} }, func(b *viewBench) {
 			b.src.write(put("/p/a", "bad"))
-			b.expectRuns("check bad")
+			b.expectRuns("check bad", "check good")
 			b.expectRefusal()
 			if live, _ := os.ReadFile(b.path("a")); string(live) != "good" {
 				b.t.Errorf("swap %s: the file has %q", swap, live)
@@ -129,19 +130,47 @@ func TestRefusalInPlaceLeavesNoFileOrDirectory(t *testing.T) {
 	})
 }
 
-func TestRefusalWithoutAViewIsRetriedOnceAMinute(t *testing.T) {
+func TestRefusedFileIsLiveOnlyOnce(t *testing.T) {
 	t.Parallel()
 	withoutViews(t, noSettings, func(b *viewBench) {
 		b.src.write(put("/p/a", "bad"))
-		b.expectRuns("check bad")
+		b.expectRuns("check bad", "check good")
 		for minute := range 5 {
 			b.src.write(put("/p/backend", "1").until(time.Now().Add(time.Hour))) // it is no repair
-			runs := slices.DeleteFunc(b.took(time.Minute), func(run string) bool { return run != "check bad" })
-			if len(runs) != 1 {
-				b.t.Errorf("minute %d: the refused file was live %d times", minute, len(runs))
+			if minute == 3 {
+				b.restart()
+			}
+			if runs := b.took(time.Minute); slices.Contains(runs, "check bad") {
+				b.t.Errorf("minute %d: the refused file was live again: %q", minute, runs)
 			}
 			b.expectRefusal()
 		}
+		b.src.write(put("/p/a", "bad")) // to put it again is to ask for another try
+		if runs := b.took(time.Minute); !slices.Contains(runs, "check bad") {
+			b.t.Errorf("ran %q", runs)
+		}
+	})
+}
+
+func TestRefusalInPlaceIsRetriedWhenAnOutageEnds(t *testing.T) {
+	t.Parallel()
+	withoutViews(t, noSettings, func(b *viewBench) {
+		setOutage := func(to bool) {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.outage = to
+		}
+		setOutage(true)
+		b.src.write(put("/p/a", "better"))
+		runs := b.took(5 * time.Minute)
+		b.restart()
+		runs = append(runs, b.took(5*time.Minute)...)
+		if runs[0] != "check better" || slices.Contains(runs[1:], "check better") {
+			b.t.Errorf("the refused file was not live once: %q", runs)
+		}
+		setOutage(false)
+		b.took(2 * time.Minute)
+		b.expect(map[string]string{"a": "better"})
 	})
 }
 
@@ -200,7 +229,7 @@ func TestNextChangeGetsItsViewAgain(t *testing.T) {
 		b.hasView = true
 		b.mu.Unlock()
 		b.src.write(put("/p/a", "better"))
-		b.expectRuns("view")
+		b.expectRuns("view", "view")
 	})
 }
 
@@ -208,7 +237,7 @@ func TestCheckOfStagedFilesNeedsNoView(t *testing.T) {
 	t.Parallel()
 	withoutViews(t, func(o *Options) { o.Check = []string{"check", "$SYNCAGENT_STAGED"} }, func(b *viewBench) {
 		b.src.write(put("/p/a", "better"))
-		b.expectRuns("check good")
+		b.expectRuns("check good", "check better") // this one never looks there
 	})
 }
 
@@ -243,7 +272,7 @@ func TestChangesOfUncheckedFilesAreJudged(t *testing.T) {
 	withoutViews(t, noSettings, func(b *viewBench) {
 		b.leaveUnchecked()
 		b.src.write(put("/p/a", "bad"))
-		b.expectRuns("check bad")
+		b.expectRuns("check bad", "check good")
 		b.expectRefusal()
 		b.src.write(put("/p/a", "better"))
 		b.expectRuns("check better")

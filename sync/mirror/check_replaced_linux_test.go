@@ -83,7 +83,7 @@ func TestGoodChangePassesADisturbedCheck(t *testing.T) {
 		runs          int
 	}{
 		"replaced once":   {"grep good a", "sed -i s/1/2/ a", 1},
-		"edited in place": {"grep good a", "echo >> a", 2},
+		"edited in place": {"grep good a", "echo >> a", 1},
 		"another file":    {"grep good a", "touch b; mv b c; rm c", 2},
 		"without a view":  {`! cmp "$SYNCAGENT_STAGED/a" "$SYNCAGENT_DIR/a"`, "sed -i s/1/2/ a", 2},
 	} {
@@ -132,7 +132,8 @@ func TestReplacementRefusesTheChangeIfNoSecondViewCanBeMade(t *testing.T) {
 func TestReplacementThatSpoilsAMountGetsAnotherView(t *testing.T) {
 	t.Parallel()
 	b := checkedBench(t, "true")
-	b.opt.Swap = SwapDirectory // without it there is a second kind of view to fall back to
+	b.opt.Swap = SwapDirectory
+	b.opt.Check = shell("ls " + stagedUnnamed) // so it does not run again in place
 	b.mustOnce()
 	b.src.write(put("/p/a", "2"))
 	m := b.mirror()

@@ -1,9 +1,6 @@
 package mirror
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -11,8 +8,6 @@ import (
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/sandbox"
-	"syncagent/sync/trigger"
 )
 
 // readsEveryName is a check like promtool's for rules/*. It does not say why it fails.
@@ -57,43 +52,38 @@ func TestCheckDoesNotTripOverTheStagingDirectoryOfANeighbour(t *testing.T) {
 	}
 }
 
-func TestCheckMayBuildFiles(t *testing.T) {
-	t.Parallel()
-	b := checkedBench(t, "ls && cp a a.db")
-	b.src.write(put("/p/a", "2"))
-	b.mustOnce()
-	b.expect(map[string]string{"a": "2", "a.db": "2"})
-}
-
-func TestCheckThatListsNothingSeesARefusedChangeOnce(t *testing.T) {
+func TestCheckSeesARefusedChangeOnce(t *testing.T) {
 	t.Parallel()
 	b := checkedBench(t, "cat a >> ../runs && grep -q 1 a")
 	b.src.write(put("/p/a", "2"))
 	err := b.once()
-	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "21" {
+	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "2" {
 		t.Errorf("%q, %v", runs, err)
+	}
+}
+
+func TestCheckThatWritesOrUsesTheVariableDoesNotTripEither(t *testing.T) {
+	t.Parallel()
+	for _, more := range []string{"cp a a.db", `test -f "$SYNCAGENT_STAGED/a"`} {
+		b := checkedBench(t, readsEveryName+" && "+more)
+		b.src.write(put("/p/a", "2"))
+		b.mustOnce()
+		b.expect(map[string]string{"a": "2"})
 	}
 }
 
 func TestCheckThatHasToSeeTheStagingDirectoryGetsAdvice(t *testing.T) {
 	t.Parallel()
-	for name, more := range map[string]string{"writes": "cp a a.db", "variable": `test -f "$SYNCAGENT_STAGED/a"`, "no overlays": "true"} {
-		b := checkedBench(t, readsEveryName+" && "+more)
-		b.src.write(put("/p/a", "2"))
-		m := b.mirror()
-		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
-			if name == "no overlays" && bytes.Contains(stdin, []byte(`"hide":true`)) {
-				return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "no such device"), Err: errors.New("exit status 125")}
-			}
-			return runCommand(ctx, c, stdin, env)
-		}
-		if err := m.Once(t.Context()); err == nil || !strings.Contains(err.Error(), "check_in_place") {
-			t.Errorf("%s: %v", name, err)
-		}
-		b.expect(map[string]string{"a": "1"})
-		b.opt.CheckInPlace = true
-		b.mustOnce()
+	b := checkedBench(t, `ls -A | xargs cat && test -f "$SYNCAGENT_STAGED/a"`)
+	b.src.write(put("/p/a", "2"))
+	m := b.mirror()
+	withoutSandbox(m)
+	if err := m.Once(t.Context()); err == nil || !strings.Contains(err.Error(), "check_in_place") {
+		t.Error(err)
 	}
+	b.expect(map[string]string{"a": "1"})
+	b.opt.CheckInPlace = true
+	b.mustOnce()
 }
 
 // Apache reads all subdirectories, and cron ignores a file with two links.

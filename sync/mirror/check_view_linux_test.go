@@ -3,8 +3,8 @@ package mirror
 import (
 	"context"
 	"errors"
-	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -20,25 +20,33 @@ import (
 // stagedUnnamed is the value of the variable, for a check that reads it as a compiled program or a Makefile does.
 const stagedUnnamed = `"$(printenv SYNCAGENT_"STAGED")"`
 
+// twice is what a check prints that runs with the staged files, and again in place.
+func twice(text string) string { return text + text }
+
 // Traefik loads *.yml from all subdirectories, and cron ignores a file with two links.
 func TestOthersFindNoStagedNamesOrHardLinksDuringACheck(t *testing.T) {
 	t.Parallel()
-	b := checkedBench(t, "! grep -rq wrong .")
-	b.src.write(put("/p/same", "1"))
-	b.mustOnce()
-	for _, change := range []op{put("/p/a", "wrong"), put("/p/new/dir/b", "2")} {
-		b.src.write(change)
-		m := b.mirror()
-		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
-			found := b.files()
-			maps.DeleteFunc(found, func(path, _ string) bool { return layout.IsTemp(filepath.Base(path)) })
-			if links := b.stat("same").Nlink; show(found) != `a="1" same="1"` || links != 1 {
-				t.Errorf("others find %s, with %d links", show(found), links)
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		for _, dir := range []string{".", stagedUnnamed, `"$SYNCAGENT_STAGED"`} {
+			b := checkedBench(t, "! grep -rq wrong "+dir)
+			b.opt.Swap = swap
+			b.src.write(put("/p/same", "1"))
+			b.mustOnce()
+			for _, change := range []op{put("/p/a", "wrong"), put("/p/new/dir/b", "wrong")} {
+				b.src.write(change)
+				m := b.mirror()
+				m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+					found, _ := exec.Command("grep", "-rl", "--exclude=.syncagent-*.tmp", "wrong", b.dir).Output()
+					linked, _ := exec.Command("find", b.path(layout.NextDir), "-type", "f", "-links", "+1").Output()
+					if len(found)+len(linked) > 0 {
+						t.Errorf("swap %s, in %s: others find %s%s", swap, dir, found, linked)
+					}
+					return runCommand(ctx, c, stdin, env)
+				}
+				if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+					t.Error(err)
+				}
 			}
-			return runCommand(ctx, c, stdin, env)
-		}
-		if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
-			t.Error(err)
 		}
 	}
 }
@@ -46,6 +54,16 @@ func TestOthersFindNoStagedNamesOrHardLinksDuringACheck(t *testing.T) {
 // forgetAccess hides that the staged path was used, as a mount with noatime does.
 func forgetAccess(staged string) {
 	_ = unix.Lutimes(filepath.Dir(staged), make([]unix.Timeval, 2))
+}
+
+// makeLarge adds a file by which the mirror is too large for a copy that no check may need.
+func (b *bench) makeLarge() {
+	b.t.Helper()
+	check := b.opt.Check
+	b.opt.Check = nil
+	b.src.write(put("/p/large", strings.Repeat("x", 5<<20)))
+	b.mustOnce()
+	b.opt.Check = check
 }
 
 func TestVariableShowsOnlyTheMirroredFiles(t *testing.T) {
@@ -60,9 +78,10 @@ func TestVariableShowsOnlyTheMirroredFiles(t *testing.T) {
 			b := checkedBench(t, enter+` && ls > "$SYNCAGENT_DIR/../seen"`)
 			needAccessTimes(t, b.state)
 			b.write("a.dpkg-dist", "example")
+			b.makeLarge()
 			b.src.write(put("/p/a", "2"))
 			b.mustOnce()
-			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a\n" {
+			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a\nlarge\n" {
 				t.Errorf("the check saw %q", seen)
 			}
 		})
@@ -92,7 +111,7 @@ func TestVariableShowsTheWholeStateIfItsUseGoesUnnoticed(t *testing.T) {
 		}
 		must(t, m.Once(t.Context()))
 	}
-	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a:1\nd/b:2\n"+"a:3\nd/b:2\n"+"d/b:2\n" {
+	if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != twice("a:1\nd/b:2\n")+twice("a:3\nd/b:2\n")+twice("d/b:2\n") {
 		t.Errorf("the check saw %q", seen)
 	}
 }
@@ -147,12 +166,14 @@ func TestDaemonThatPassesWithoutFilesSeesTheChange(t *testing.T) {
 	t.Parallel()
 	b := checkedBench(t, "true")
 	needAccessTimes(t, b.state)
+	b.makeLarge()
 	for _, text := range []string{"bad", "good"} {
 		b.src.write(put("/p/a", text))
 		m := b.mirror()
 		m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
 			r := runCommand(ctx, c, stdin, env)
-			if stateOf(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")) == "a=bad" {
+			found, _ := os.ReadFile(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=") + "/a")
+			if string(found) == "bad" {
 				return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
 			}
 			return r
@@ -248,16 +269,17 @@ func TestNameThatCannotBeStagedHoldsOnlyItsWrite(t *testing.T) {
 // Without root, these changes need care on a kernel before 6.6: see `make kernel`.
 func TestViewShowsAFileThatBecomesADirectoryAndBack(t *testing.T) {
 	t.Parallel()
-	for name, more := range map[string]string{"temporary names": "", "real names": " # $SYNCAGENT_STAGED"} {
-		t.Run(name, func(t *testing.T) {
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		t.Run(string(swap), func(t *testing.T) {
 			t.Parallel()
 			b := checkedBench(t, "true")
-			b.opt.Check = shell(`cd "$(printenv SYNCAGENT_"DIR")" && grep -rH . a >> ../seen` + more)
+			b.opt.Swap = swap
+			b.opt.Check = shell(`cd "$(printenv SYNCAGENT_"DIR")" && grep -rH . a >> ../seen`)
 			for _, change := range [][]op{{del("/p/a"), put("/p/a/b/c", "2")}, {del("/p/a/b/c"), put("/p/a", "3")}} {
 				b.src.write(change...)
 				b.mustOnceInView()
 			}
-			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != "a/b/c:2\na:3\n" {
+			if seen, _ := os.ReadFile(b.path("../seen")); string(seen) != twice("a/b/c:2\n")+twice("a:3\n") {
 				t.Errorf("the check saw %q", seen)
 			}
 		})

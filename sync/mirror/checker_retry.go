@@ -2,54 +2,70 @@ package mirror
 
 import (
 	"cmp"
-	"maps"
-	"time"
+	"context"
+	"encoding/json"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 )
 
-// A change that is checked in place for lack of a view is live for a moment, although nobody has set Options.CheckInPlace. So a retry
-// only asks for a view again, and repeats the refusal, until liveRetry has passed. A trial of the settings is exempt; see checkStaged.
+// A change that the check refuses in place has been live for a moment, although nobody has set Options.CheckInPlace. So it is not
+// tried again, as after a rollback. There are three exceptions:
+//
+//   - The check fails with the old files too, as during an outage. The change gets its next try when the check passes with those.
+//   - The settings are on trial. The check may need the files of another service, for which the trial waits only seconds.
+//   - To call Once is to ask for another try.
 
-// liveRetry is the least time between two checks in place of one such change.
-const liveRetry = time.Minute
+// liveRefusalFile has a liveRefusal. It is no part of the journal, because earlier releases refuse a journal with an unknown field.
+const liveRefusalFile = ".refused"
 
-// liveRefusals has these refusals, by change. It outlasts a session. The zero value is ready.
-type liveRefusals struct{ recent map[string]liveRefusal }
-
+// liveRefusal is the last such refusal that the journal lets the mirror retry.
 type liveRefusal struct {
-	why   string
-	until time.Time
+	Change  string `json:"change"` // see nameOf
+	Why     string `json:"why"`
+	Excused bool   `json:"excused,omitempty"` // the check has failed with the old files too
 }
 
-// nameOfRefused names what was refused. The name of a change stays while values with a TTL come and go, but not every step has one.
-func nameOfRefused(r journal.Refusal) string { return cmp.Or(r.Change, r.State) }
-
-func (all *liveRefusals) add(r journal.Refusal) {
-	if all.recent == nil {
-		all.recent = map[string]liveRefusal{}
-	}
-	maps.DeleteFunc(all.recent, func(_ string, old liveRefusal) bool { return !old.holds() })
-	all.recent[nameOfRefused(r)] = liveRefusal{why: r.Why, until: time.Now().Add(liveRetry)}
+// nameOf names what was refused. The name of a change stays while values with a TTL come and go, but not every step has one.
+func (c *checker) nameOf(r journal.Refusal) string {
+	return c.o.digestCheck() + " " + cmp.Or(r.Change, r.State)
 }
 
-func (r liveRefusal) holds() bool { return time.Now().Before(r.until) }
-
-// why returns the reason of a refusal of the same change that still holds; empty: there is none.
-func (all *liveRefusals) why(r journal.Refusal) string {
-	last := all.recent[nameOfRefused(r)]
-	if !last.holds() {
-		return ""
+// tookBack is called when the files are back after a refusal in place. It decides about a retry.
+func (c *checker) tookBack(ctx context.Context) error {
+	if c.o.CheckInPlace {
+		return nil
 	}
-	return last.why
+	refusal := c.refusal
+	excused := c.commands.checkLive(ctx, nil).Err != nil
+	mayRetry := excused || c.commands.settings.undecided()
+	if !mayRetry || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if excused {
+		refusal.Why += "; it fails with the files before it too, and the change is tried again when that ends"
+		c.commands.refused(refusal.Why, c.output)
+	}
+	text, _ := json.Marshal(liveRefusal{Change: c.nameOf(refusal), Why: refusal.Why, Excused: excused}) // strings always have an encoding
+	if err := c.state.WriteFile(liveRefusalFile, text); err != nil {
+		return err
+	}
+	refusal.Retry = true
+	return c.stepper.Refuse(refusal, journal.Record{})
 }
 
-// nextEnd returns when the next refusal ceases to hold; zero: none holds.
-func (all *liveRefusals) nextEnd() (end time.Time) {
-	for _, r := range all.recent {
-		if r.holds() && (end.IsZero() || r.until.Before(end)) {
-			end = r.until
-		}
+// repeatRefusal refuses the step under way again, if it is such a change and no exception applies now.
+func (c *checker) repeatRefusal(ctx context.Context) error {
+	if !c.stepper.Repeats() || c.once || c.commands.settings.undecided() {
+		return nil
 	}
-	return end
+	var last liveRefusal
+	text, _ := c.state.ReadFile(liveRefusalFile) // if it is lost, the change gets one more try
+	again := c.stepper.NewRefusal("", progress.FailureCheck)
+	sameChange := json.Unmarshal(text, &last) == nil && last.Change == c.nameOf(again)
+	if !sameChange || (last.Excused && c.commands.checkLive(ctx, nil).Err == nil) {
+		return nil
+	}
+	again.Why, again.Retry = last.Why, last.Excused
+	return c.stepper.Refuse(again, journal.Record{})
 }

@@ -3,10 +3,15 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"syncagent/sync/mirror/internal/check"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
 
@@ -24,8 +29,6 @@ type commandLog struct {
 	// appear in logs, alarms and the journal, and are sent to other hosts.
 	why, printed string
 	refusedAt    time.Time
-
-	liveRefusals liveRefusals
 
 	ranAt  time.Time // when Options.Trial last ran
 	ranFor time.Duration
@@ -71,9 +74,10 @@ func (l *commandLog) ranAround(at time.Time) bool {
 // commands starts the check, the trial and the probe.
 type commands struct {
 	site
-	run      func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
-	board    *board
-	settings *settingsTrial
+	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
+	board       *board
+	settings    *settingsTrial
+	journalPath string
 	*commandLog
 }
 
@@ -84,10 +88,32 @@ func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []stri
 // job returns a command that judges a change of relative paths.
 func (c *commands) job(args, paths []string) check.Job {
 	j := check.Job{Command: trigger.Command{Args: args, Timeout: c.o.Timeout}, Prefix: c.o.Prefix, Dir: c.o.Dir, Runner: c.run, Work: c.work}
+	j.Journal = c.journalPath
 	for _, path := range paths {
 		j.Paths = append(j.Paths, c.o.absolute(path))
 	}
 	return j
+}
+
+// checkLive runs the check on the live files, of which some have changed, and records nothing.
+func (c *commands) checkLive(ctx context.Context, changed []string) trigger.Result {
+	job, view := c.job(c.o.Check, changed), c.liveView()
+	if c.o.CheckInPlace && os.Geteuid() != 0 { // it is the setting for checks that fail in a user namespace
+		return job.On(ctx, filepath.Join(view.Dir, view.Live))
+	}
+	return job.InPlace(ctx, view)
+}
+
+// liveView returns a view of the files as they are.
+func (c *commands) liveView() sandbox.Spec {
+	return sandbox.Spec{Dir: c.o.Dir, Next: c.nameOnDisk(layout.NextDir), Live: c.j.Summary().Generation}
+}
+
+func (c *commands) nameOnDisk(own string) string {
+	if d, ok := c.disk.(fsys.OS); ok {
+		return d.NameOnDisk(own)
+	}
+	return own
 }
 
 // probeJob is job for the probe.

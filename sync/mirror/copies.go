@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"syncagent/internal/erasure"
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -105,6 +106,10 @@ func (m *Mirror) CopiesBelow(wanted, above func(path string) bool) (erasure.Copi
 		s.addUses(s.versions(staged))
 	}
 	s.now = j.Summary()
+	for _, dir := range check.Copies(m.journalPath) {
+		_, gone := disk.Lstat(dir)
+		s.addLeftoverIf(gone == nil && !s.inStep, dir)
+	}
 	if err := errors.Join(s.inRoot(disk), s.inState(statedir.Of(disk, m.journalPath))); err != nil {
 		return erasure.Copies{}, fmt.Errorf("look for copies of %s: %w", m.o.title(), err)
 	}

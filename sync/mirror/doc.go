@@ -64,7 +64,7 @@
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
-//	check      runs checks and probes, and says whether a check could see the change
+//	check      runs checks and probes, copies the files for $SYNCAGENT_STAGED, and says whether a check could see the change
 //
 // settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
 // methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash

@@ -171,7 +171,6 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		default:
 			waits = 0
 		}
-		retry.latest = s.commands.liveRefusals.nextEnd()
 		retryDue := retry.after(len(s.todo.found().failing) > 0 || s.loader.lastFailure() != "" || s.stepper.RetriesAside())
 		var expired <-chan time.Time
 		now := s.stepper.Standing()

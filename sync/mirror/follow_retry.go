@@ -11,9 +11,8 @@ const (
 // retries is the schedule on which a session tries again what has failed. Only a retry moves the deadline back: a pass for another
 // reason, such as a foreign file or the periodic check, leaves it alone. The zero value has no failure.
 type retries struct {
-	due    time.Time // zero: none is planned
-	latest time.Time // a retry is due by then, whatever the schedule says; zero: no such time is set
-	done   int       // since the last change of the source
+	due  time.Time // zero: none is planned
+	done int       // since the last change of the source
 }
 
 // after takes the outcome of a pass, and returns what receives when the next retry is due. That is nil if nothing fails.
@@ -25,9 +24,6 @@ func (r *retries) after(failing bool) <-chan time.Time {
 	if r.due.IsZero() {
 		delay := jitter(min(retryMin<<min(r.done, 10), retryMax))
 		r.due = time.Now().Add(min(delay, retryMax))
-	}
-	if !r.latest.IsZero() && r.latest.Before(r.due) {
-		r.due = r.latest
 	}
 	return time.After(time.Until(r.due))
 }

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"syncagent/internal/restartlock"
@@ -54,8 +53,7 @@ func (lc *lockCheck) clears(ctx context.Context, paths []string) bool {
 		return true
 	}
 	grant := c.grant()
-	job := lc.commands.job(lc.o.Check, paths)
-	r := job.On(ctx, filepath.Join(lc.o.Dir, lc.j.Summary().Generation))
+	r := lc.commands.checkLive(ctx, paths)
 	switch {
 	case ctx.Err() != nil:
 	case r.Err != nil:

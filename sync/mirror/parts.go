@@ -77,7 +77,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.ledger = &ledger{site: at, rewrites: m.rewrites}
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
-	s.commands = &commands{site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
+	s.commands = &commands{journalPath: m.journalPath, site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
 	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
 	s.lockCheck = &lockCheck{site: at, commands: s.commands}
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog, lockCheck: s.lockCheck}
@@ -100,7 +100,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.backlog.stepper = s.stepper
 	s.lastFiles = &lastFiles{site: at, isVoid: s.stepper.IsVoid, lacks: s.delayer.lacks}
 
-	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
+	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board}
 	checks.lockCheck = s.lockCheck
 	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps

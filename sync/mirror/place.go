@@ -259,8 +259,8 @@ func (pl *placer) dropIncompleteWrites(files []staged, gone map[string]plan.Item
 	return stay, nil
 }
 
-// stageFile writes one file beside its target, unless the target is the same already. Without a swap it keeps its temporary name, so that
-// a program which reads all subdirectories does not load it.
+// stageFile writes one file beside its target, unless the target is the same already. It keeps its temporary name, so that a program
+// which reads all subdirectories does not load it.
 func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTrial bool) (staged, error) {
 	at := i.Path
 	if pl.o.allOrNothing() {
@@ -281,14 +281,8 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	if err == nil {
 		b.Forced, err = pl.dir.top.Forced(temp, i.Desired.Mode)
 	}
-	if err == nil && pl.o.swaps() { // the staging directory is the next generation
-		err = pl.dir.top.Move(temp, at)
-	}
 	if err != nil {
 		return staged{}, errors.Join(err, f.Close(), pl.dir.top.Discard(temp))
-	}
-	if pl.o.swaps() {
-		temp = at
 	}
 	b.Version, b.Expires, b.MadeOf = i.Desired.Version, i.Desired.Expires, i.Desired.MadeOf
 	limited := i.Desired.SourceMode != 0 && i.Desired.Mode != fs.FileMode(i.Desired.SourceMode) && !i.Desired.KeepsMode

@@ -52,7 +52,7 @@ func TestDirectoryIsJudgedWhenTheFilesOfOthersHaveGone(t *testing.T) {
 	b.write("d/e/foreign", "F")
 	b.src.write(del("/p/d/e/x"))
 	b.mustOnce()
-	if runs, _ := os.ReadFile(b.path("../runs")); len(runs) != 2 {
+	if runs, _ := os.ReadFile(b.path("../runs")); len(runs) != 4 { // staged and in place
 		t.Errorf("%d checks for two changes", len(runs))
 	}
 	must(t, os.Remove(b.path("d/e/foreign")))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -156,7 +157,10 @@ func (s *session) finishInterrupted(ctx context.Context) error {
 	for _, next := range []func() error{
 		s.generations.openLive,
 		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
-		func() error { return s.dir.top.ClearDir(layout.NextDir) }, // before the commands of an interrupted trial
+		func() error { // before the commands of an interrupted trial
+			check.RemoveScratches(s.commands.journalPath)
+			return s.dir.top.ClearDir(layout.NextDir)
+		},
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,

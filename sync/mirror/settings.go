@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -252,8 +251,8 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 	}
 	needs := func(test progress.Tests, command []string) bool { return len(command) > 0 && !t.passed.Has(test) }
 	if needs(progress.TestCheck, o.Check) {
-		job := s.commands.job(o.Check, paths)
-		if r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)); r.Err != nil {
+		r := s.commands.checkLive(ctx, paths)
+		if r.Err != nil {
 			return refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output)), nil //nolint:nilerr // a refusal is an outcome
 		}
 		t.passed |= progress.TestCheck
@@ -296,8 +295,7 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 		return t.pass()
 	}
 	if !t.loaded && len(o.Check) > 0 {
-		job := s.commands.job(o.Check, nil)
-		r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation))
+		r := s.commands.checkLive(ctx, nil)
 		if r.Exit == shellCannotRun || r.Exit == shellNotFound {
 			return refusalOf(fmt.Sprint("its check cannot be run: ", r.Err), progress.FailureCheck, string(r.Output))
 		}

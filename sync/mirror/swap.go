@@ -405,7 +405,7 @@ func (g *generations) swapIn() error {
 				paths = append(paths, path)
 			}
 		})
-		if err := g.dir.top.LinkStaged("", paths, g.dir.files(), true); err != nil {
+		if err := g.dir.top.LinkStaged("", paths, g.dir.files()); err != nil {
 			return fmt.Errorf("make a first generation: %w", err)
 		}
 	}

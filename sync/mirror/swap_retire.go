@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -106,5 +107,7 @@ func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
 // that it did not finish. They may hold deleted secrets, and a mirror that was killed has not removed them. Call it when that mirror
 // has stopped for good. The live files stay.
 func DropGenerations(stateDir, dir string) error {
-	return statedir.Of(fsys.OS{}, statedir.JournalPath(stateDir, filepath.Clean(dir))).DropLeftovers(dir)
+	journalPath := statedir.JournalPath(stateDir, filepath.Clean(dir))
+	check.RemoveScratches(journalPath)
+	return statedir.Of(fsys.OS{}, journalPath).DropLeftovers(dir)
 }

@@ -119,19 +119,20 @@ func (h *host) compareChecks() {
 		test   = ":/etc/nginx/conf.d:ro nginxinc/nginx-unprivileged nginx -t'"
 	)
 	h.must("syncagent services remove web")
-	for check, refuses := range map[string]bool{
-		"'docker exec web nginx -t'":                                false,
-		"'docker run --rm -v /srv/web" + test:                       false,
-		"'docker run --rm -v $SYNCAGENT_STAGED" + test:              false,
-		"'docker run --rm --user 0 -v $SYNCAGENT_STAGED" + test:     true,
-		"'docker run --rm -v /srv/web" + test + " --check-in-place": true,
-		"'docker exec web nginx -t' --check-in-place":               true,
+	for _, check := range []string{
+		"'docker exec web nginx -t'",
+		"'docker run --rm -v /srv/web" + test,
+		"'docker run --rm -v $SYNCAGENT_STAGED" + test,
+		"'docker run --rm --user 0 -v $SYNCAGENT_STAGED" + test,
+		"'docker run --rm -v /srv/web" + test + " --check-in-place",
+		"'docker exec web nginx -t' --check-in-place",
 	} {
 		h.must("syncagent put /config/web/site.conf 'server { listen 8080; }'; " + mirror + "; syncagent put /config/web/site.conf 'typo;'")
 		out, err := h.run(mirror + " --check " + check)
-		if (err != nil) != refuses || strings.Contains(out, "unknown directive") != refuses {
+		if err == nil || !strings.Contains(out, "unknown directive") {
 			h.t.Errorf("--check %s: %v\n%s", check, err, out)
 		}
+		h.must("grep listen /srv/web/site.conf")
 	}
 }
 
@@ -153,6 +154,13 @@ func TestContainersPodman(t *testing.T) {
 	// An application that cannot reload is restarted.
 	web.must("sed -i /^ExecReload/d /etc/systemd/system/web.service; systemctl daemon-reload; " + goodSite("restarted"))
 	web.gets("restarted", localSite)
+
+	// A check may also enter the running container.
+	web.must(`syncagent mirror /config/web /srv/web --service web --owner 101 --file-mode 0600 --rollback \
+	--check 'podman exec web nginx -t' --on-change 'systemctl restart web'`)
+	web.must(goodSite("entered"))
+	web.refuses(badSite, "the check")
+	web.gets("entered", localSite)
 }
 
 func TestContainersKubernetes(t *testing.T) {

@@ -6,14 +6,14 @@ import "testing"
 func TestUnits(t *testing.T) {
 	h := network(t, 1, 1).host("web1")
 	h.must(`for p in own service; do syncagent put /$p/needed 1; syncagent put /$p/other 1; done
-printf '#!/bin/sh\ntest -e "$1/needed" && ! test -e "$1/bad" && test -z "$(find "$1/other" -links +1)"\n' >/usr/local/bin/judge
+printf '#!/bin/sh\ntest -e "$1/needed" && ! test -e "$1/bad"\n' >/usr/local/bin/judge
 chmod 755 /usr/local/bin/judge
 echo 'mirrors: [{prefix: /own, dir: /srv/conf, check: judge /srv/conf}]' >>/etc/syncagent/syncagent.yaml
 ` + writable + `
 mkdir -p /lib/modules/driver
 syncagent mirror /service /srv/service --service app --check 'judge /srv/service' --on-change 'test -e /lib/modules/driver'`)
 
-	// Only an overlay shows a check that a file is added or removed. A second link shows that the mirror had to stage all files.
+	// Only an overlay shows a check that a file is added or removed.
 	const wait = " --wait all --for triggered"
 	for prefix, dir := range map[string]string{"/own": "/srv/conf", "/service": "/srv/service"} {
 		h.must("syncagent put " + prefix + "/new/good 1" + wait)
@@ -23,6 +23,7 @@ syncagent mirror /service /srv/service --service app --check 'judge /srv/service
 		h.must("! syncagent rm " + prefix + "/needed" + wait)
 		h.must("judge " + dir)
 	}
+	h.must("! journalctl | grep 'no private view'")
 	actsAsRoot(h)
 	passesTheStartLimit(h)
 	retriesTheAgent(h)

@@ -1,22 +1,23 @@
 // Package check runs the commands that judge a change of a mirror: the check before a service loads the files, and the probe
 // afterwards. It changes no file of the mirror. Its functions block while a command runs.
 //
-// A check that could not see the change has not passed it. So Staged says when the new files could not be shown. It decides how to
-// show them by the text of the command and of its scripts, never by the bytes of a program.
+// A check that could not see the change has not passed it. So Staged says when the new files could not be shown, and whether the check
+// has used their copy. It decides how to show them by the text of the command and of its scripts, never by the bytes of a program.
 package check
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/sandbox"
@@ -40,6 +41,7 @@ type Job struct {
 	Command     trigger.Command
 	Prefix, Dir string   // of the mirror
 	Paths       []string // that change, as the store names them
+	Journal     string   // the path of the mirror's, which names its scratch directory
 	Runner      Runner
 	Work        *stall.Timer // of the mirror; may be nil
 }
@@ -68,112 +70,85 @@ func (j *Job) Run(ctx context.Context) trigger.Result {
 	return j.run(ctx, j.Command, j.input(), j.env())
 }
 
+// InPlace runs a check on the live files. The view drops what it writes there. It runs without one where none can be made.
+func (j *Job) InPlace(ctx context.Context, view sandbox.Spec) trigger.Result {
+	files := filepath.Join(view.Dir, view.Live)
+	s, err := makeScratch(j.Journal)
+	defer RemoveScratches(j.Journal)
+	if err != nil {
+		return j.On(ctx, files)
+	}
+	view.Memory = s.memory()
+	return j.besideLive(ctx, view, files)
+}
+
+// besideLive is InPlace with any directory as $SYNCAGENT_STAGED. It leaves the change out of the view.
+func (j *Job) besideLive(ctx context.Context, view sandbox.Spec, staged string) trigger.Result {
+	view.Put, view.Gone = nil, nil
+	r, err := j.inSandbox(ctx, view, staged)
+	if err != nil {
+		return j.On(ctx, staged)
+	}
+	return r
+}
+
 // On runs a check as any other command runs. Files is the directory with all files after the change.
 func (j *Job) On(ctx context.Context, files string) trigger.Result {
 	return j.run(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
 }
 
-// Need is what the staging directory must have before Staged can judge a change.
-type Need uint8
-
-// The needs. A check gets copies if it has used $SYNCAGENT_STAGED without naming it. Its writes there are dropped as long as its use
-// goes unnoticed, so it may rely on that, and through a hard link they would reach a live file.
-const (
-	NeedsNothing Need = iota // Private has judged the change
-	NeedsNames               // all files under their real names; the unchanged ones may be hard links
-	NeedsCopies              // the same without hard links
-)
-
-// Private runs a check for a change whose files have their real names only in the view; see sandbox.Spec.Temps. A check that uses
-// $SYNCAGENT_STAGED needs Staged instead. A daemon that gets this path may leave no trace, so a check that fails with the present
-// files too counts as such.
-func (j *Job) Private(ctx context.Context, view sandbox.Spec) (trigger.Result, Need) {
-	texts := j.Command.Texts(maxScript)
-	if slices.ContainsFunc(texts, namesStaged) || needsSudo(texts) {
-		return trigger.Result{}, NeedsNames
-	}
-	r, err := j.inIntactView(ctx, view)
-	switch {
-	case err != nil:
-		return r, needAfter(err)
-	case r.Exit <= 0: // it has passed, or has timed out or lost its view and would only do so again
-		return r, NeedsNothing
-	case len(view.Put)+len(view.Gone) == 0:
-		return r, NeedsNames
-	}
-	present, err := j.onPresentFiles(ctx, view)
-	if ctx.Err() != nil || (err == nil && present.Err == nil) {
-		return r, NeedsNothing
-	}
-	return r, needAfter(err)
+// Outcome is what a check has made of a change that is not live.
+type Outcome struct {
+	trigger.Result
+	// UsedStaged says that the check has looked at $SYNCAGENT_STAGED. Any other check may have asked a daemon, which sees the old files.
+	UsedStaged bool
+	// NoView says why the change could not be shown to the check. Then there is no Result.
+	NoView error
 }
 
-// needAfter returns what a check needs whose private run has judged nothing.
-func needAfter(err error) Need {
-	if errors.Is(err, errNeedsStaged) {
-		return NeedsCopies
-	}
-	return NeedsNames
-}
-
-// onPresentFiles runs a check in a view without the change. Its input lacks the new files, which it would fail to open. They stay
-// there if only that failure can reveal a daemon.
-func (j *Job) onPresentFiles(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
-	present := *j
-	if view.KeepsAccessTimes() {
-		isNew := map[string]bool{}
-		for _, path := range view.Put {
-			_, err := os.Lstat(view.Dir + "/" + path)
-			isNew[record.Join(j.Prefix, path)] = err != nil
-		}
-		present.Paths = slices.DeleteFunc(slices.Clone(j.Paths), func(path string) bool { return isNew[path] })
-	}
-	view.Put, view.Gone = nil, nil
-	view.ReadOnly = true // a changed file is a mount point, which `sed -i` cannot replace: such a check must fail here too
-	return present.inView(ctx, view)
-}
-
-// inView is inSandbox with a second run for a check that trips over the staging directory.
-func (j *Job) inView(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
-	if view.Outside == "" { // the check reads that directory, so it cannot be hidden
-		return j.inSandbox(ctx, view, view.Dir+"/"+view.Next)
-	}
-	stage := watchStage(view)
-	defer stage.close()
-	r, err := j.inSandbox(ctx, view, view.StagedOutside())
+// Staged runs a check for a change. The check sees the new files under their real names, unless it compares them with the old ones.
+// Where they cannot be shown, only a check runs that names $SYNCAGENT_STAGED. Errors include ErrNoRoom.
+func (j *Job) Staged(ctx context.Context, c *Change) (Outcome, error) {
+	s, err := makeScratch(j.Journal)
+	defer RemoveScratches(j.Journal)
 	if err != nil {
-		return r, err
+		return Outcome{}, err
 	}
-	return j.repeatIfTripped(ctx, view, stage, r)
+	c.View.Memory = s.memory()
+	texts := j.Command.Texts(maxScript)
+	names := slices.ContainsFunc(texts, namesStaged)
+	filled := c.isSmall() && s.fill(c, j.Work) == nil // the error counts only if the check needs the copy
+	if !filled && !names && s.noticesUse() {
+		r, noView := j.inIntactView(ctx, c.View, s.staged())
+		if !s.wasUsed() { // else the run is void, even a pass: the check has found no files
+			return Outcome{Result: advise(r, c.View), NoView: noView}, nil
+		}
+	}
+	if !filled {
+		if err := s.fill(c, j.Work); err != nil {
+			return Outcome{}, err
+		}
+	}
+	var o Outcome
+	if slices.ContainsFunc(texts, j.compares) {
+		o.Result = j.besideLive(ctx, c.View, s.staged())
+	} else {
+		o.Result, o.NoView = j.inIntactView(ctx, c.View, s.staged())
+	}
+	if o.NoView != nil && names {
+		o.Result, o.NoView = j.besideLive(ctx, c.View, s.staged()), nil
+	}
+	o.Result, o.UsedStaged = advise(o.Result, c.View), s.wasUsed() || (names && !s.noticesUse())
+	return o, nil
 }
 
-// Staged runs a check for a change whose whole state is in view.Next. The check sees the new files under their real names, unless it
-// compares them with the old ones. Where they cannot be shown, only a check runs that looks for the staged files itself. For any
-// other, the error says why there is no view.
-func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, err error) {
-	staged, texts := view.Dir+"/"+view.Next, j.Command.Texts(maxScript)
-	stage := watchStage(view)
-	defer stage.close()
-	if slices.ContainsFunc(texts, j.compares) {
-		return stage.advise(j.On(ctx, staged)), nil
+// advise adds the remedy if a check has failed with the staging directory in its output. A check that opens every name trips over it,
+// as promtool does with rules/*, and only an overlay hides that name.
+func advise(r trigger.Result, view sandbox.Spec) trigger.Result {
+	if r.Exit > 0 && bytes.Contains(r.Output, []byte(view.Next)) {
+		r.Err = fmt.Errorf("%w; if it trips over the directory %s, set check_in_place (--check-in-place)", r.Err, view.Next)
 	}
-	looks := slices.ContainsFunc(texts, namesStaged)
-	if looks { // it gets the real path, which it may pass to anybody
-		view.Outside = ""
-	}
-	err = errSudo
-	if !needsSudo(texts) {
-		r, err = j.inIntactView(ctx, view)
-	}
-	switch {
-	case err == nil && looks:
-		return stage.advise(r), nil
-	case err == nil:
-		return r, nil
-	case looks:
-		return stage.advise(j.On(ctx, staged)), nil
-	}
-	return trigger.Result{}, err
+	return r
 }
 
 // errSudo: a user namespace maps no user to root.
@@ -182,25 +157,21 @@ var errSudo = errors.New("it uses sudo, which does not work in a user namespace"
 // errNoNamespace is a limit of the host, whatever happens to the files.
 var errNoNamespace = errors.New("no mount namespace")
 
-// errNeedsStaged voids even a pass: a daemon may have found no files in the copy, and the check itself too many.
-var errNeedsStaged = errors.New("the check uses the staged files")
-
 // inSandbox runs a check that sees the change in place. An error means that the check has not judged it.
 func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (r trigger.Result, err error) {
+	if os.Geteuid() != 0 && slices.ContainsFunc(j.Command.Texts(maxScript), callsSudo) {
+		return r, errSudo
+	}
 	stdin, err := view.Encode(j.input())
 	if err != nil {
 		return r, err
 	}
-	defer view.Clean()
 	c := j.Command
 	c.Via = sandbox.Launcher()
 	c.Timeout += time.Duration(len(view.Put)/mountsPerSecond) * time.Second
 	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
 		return r, fmt.Errorf("%w: %w", errNoNamespace, notStarted.Err)
-	}
-	if view.CopyWasUsed() {
-		return r, errNeedsStaged
 	}
 	return r, sandbox.Failure(r.Exit, r.Output)
 }
@@ -217,10 +188,6 @@ var (
 	comment  = lazyregexp.New(`(?m)(^|\s)#.*$`)
 	sudoWord = lazyregexp.New(`(^|[^\w.%-])sudo($|[^\w./:-])`)
 )
-
-func needsSudo(texts []string) bool {
-	return os.Geteuid() != 0 && slices.ContainsFunc(texts, callsSudo)
-}
 
 // callsSudo reports whether sudo is a word of a text, outside of comments.
 func callsSudo(text string) bool { return sudoWord.MatchString(comment.ReplaceAllString(text, "")) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -29,6 +30,10 @@ func TestSudoCountsOnlyAsAWord(t *testing.T) {
 	}
 }
 
+func changeIn(dir string) *Change {
+	return &Change{View: sandbox.Spec{Dir: dir, Next: "next"}, Unchanged: func() []string { return nil }, Bytes: func() int64 { return 0 }}
+}
+
 // Where no sandbox can be made, only a check that names the staged files has seen them.
 func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
 	dir := t.TempDir()
@@ -48,16 +53,16 @@ func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
 		file("program", "\x7fELF\x00", 0o700):                           true,
 		"syncagent put --config " + file("syncagent.yaml", "# ", 0o600): true,
 	} {
-		j := Job{Command: trigger.Command{Args: []string{"/bin/sh", "-c", command}}, Dir: dir}
+		j := Job{Command: trigger.Command{Args: []string{"/bin/sh", "-c", command}}, Dir: dir, Journal: dir + "/journal"}
 		j.Runner = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
 			if len(c.Via) == 0 {
 				return trigger.Result{}
 			}
 			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "denied"), Err: errors.New("exit status 125")}
 		}
-		r, noView := j.Staged(t.Context(), sandbox.Spec{Dir: dir, Next: "next"})
-		if r.Err != nil || (noView != nil) != needsView {
-			t.Errorf("%s: error %v, of the view: %v", command, r.Err, noView)
+		o, err := j.Staged(t.Context(), changeIn(dir))
+		if err != nil || o.Err != nil || (o.NoView != nil) != needsView {
+			t.Errorf("%s: %+v, %v", command, o, err)
 		}
 	}
 }
@@ -70,7 +75,13 @@ func TestMountsOfALargeChangeDoNotUseUpTheTimeout(t *testing.T) {
 			got = c.Timeout
 			return trigger.Result{}
 		}
-		j.Private(t.Context(), sandbox.Spec{Dir: t.TempDir(), Put: make([]string, files)})
+		view := sandbox.Spec{Put: map[string]string{}}
+		for n := range files {
+			view.Put[strconv.Itoa(n)] = ""
+		}
+		if _, err := j.inSandbox(t.Context(), view, ""); err != nil {
+			t.Fatal(err)
+		}
 		if got != want {
 			t.Errorf("%d files: %v, want %v", files, got, want)
 		}

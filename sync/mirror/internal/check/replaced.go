@@ -14,18 +14,16 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// inIntactView is inView, but a run counts only if nobody has replaced a covered file during it; see sandbox.Spec.Covered.
+// inIntactView is inSandbox, but a run counts only if nobody has replaced a covered file during it; see sandbox.Spec.Covered.
 // There is only one more run, so that a program which keeps replacing the file cannot block the mirror.
-func (j *Job) inIntactView(ctx context.Context, view sandbox.Spec) (trigger.Result, error) {
-	r, first, err := j.inWatchedView(ctx, view)
-	if first == "" || errors.Is(err, errNeedsStaged) || errors.Is(err, errNoNamespace) {
+func (j *Job) inIntactView(ctx context.Context, view sandbox.Spec, staged string) (trigger.Result, error) {
+	r, first, err := j.inWatchedView(ctx, view, staged)
+	if first == "" || errors.Is(err, errSudo) || errors.Is(err, errNoNamespace) {
 		return r, err
 	}
 	hadView := err == nil // a replacement can also make a mount fail
-	r, second, err := j.inWatchedView(ctx, view)
+	r, second, err := j.inWatchedView(ctx, view, staged)
 	switch {
-	case errors.Is(err, errNeedsStaged):
-		return r, err
 	case second != "":
 		return refuseReplaced(view, second), nil
 	case err != nil && hadView: // this host has views, so the change need not be live for its check
@@ -39,11 +37,11 @@ func refuseReplaced(view sandbox.Spec, path string) trigger.Result {
 	return trigger.Result{Exit: -1, Err: err}
 }
 
-// inWatchedView is inView, and also returns a covered path that was replaced or removed, if there is one.
+// inWatchedView is inSandbox, and also returns a covered path that was replaced or removed, if there is one.
 //
 // Inode numbers alone would miss a file that is moved away and back, or replaced twice: ext4 reuses a number at once. Events alone
 // would miss a replaced parent directory, and other clients of NFS.
-func (j *Job) inWatchedView(ctx context.Context, view sandbox.Spec) (r trigger.Result, replaced string, err error) {
+func (j *Job) inWatchedView(ctx context.Context, view sandbox.Spec, staged string) (r trigger.Result, replaced string, err error) {
 	covered := view.Covered()
 	before, dirs := map[string]fs.FileInfo{}, layout.Set{}
 	for _, path := range covered {
@@ -55,8 +53,7 @@ func (j *Job) inWatchedView(ctx context.Context, view sandbox.Spec) (r trigger.R
 	watch := watchDirs(view.Dir, dirs, unix.IN_MOVE|unix.IN_DELETE)
 	defer watch.close()
 
-	view.PutLostLinks()
-	r, err = j.inView(ctx, view)
+	r, err = j.inSandbox(ctx, view, staged)
 
 	moved := watch.events()
 	for _, path := range covered {

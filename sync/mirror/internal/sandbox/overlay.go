@@ -4,8 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
-	"syscall"
+	"path"
 
 	"golang.org/x/sys/unix"
 
@@ -15,41 +14,36 @@ import (
 
 // This file runs in the second process only, which ends when anything fails.
 
-// overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
-// kept in a file system in memory, over the staged files, which stay open. It returns that upper layer, and the result of prepare.
-func (v *Spec) overlay(dir, next *os.Root) (layer *os.Root, cleared layout.Set) {
-	before, mounts := mustValue(os.Getwd()), openMounts(dir)
-	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
-	lower, staged := mustValue(dir.Open(".")), mustValue(next.Open("."))
-	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
-	memory := mustValue(dir.OpenRoot(v.Next))
+// maxSearched bounds the entries among which passThrough looks for sockets and pipes.
+const maxSearched = 10_000
+
+// overlay mounts an overlay over the mirror's directory, and returns the result of prepare. The error says that this host has no
+// overlay for it.
+func (v *Spec) overlay(live, next *os.Root) (cleared layout.Set, err error) {
+	must(attach("memory", "tmpfs", v.Memory, "tmpfs", 0, "mode=0700"))
+	memory := mustValue(os.OpenRoot(v.Memory))
 	must(memory.Mkdir("upper", 0o700))
 	must(memory.Mkdir("work", 0o700))
-	upper, work := mustValue(memory.Open("upper")), mustValue(memory.Open("work"))
-	layer = mustValue(memory.OpenRoot("upper"))
-	imitate(layer, ".", mustValue(lower.Stat()))
-	if os.Geteuid() != 0 && !v.Hide {
-		cleared = v.prepare(dir, next, layer)
+	layer := mustValue(memory.OpenRoot("upper"))
+	must(ImitateDir(live, ".", layer, "."))
+	if os.Geteuid() != 0 {
+		cleared = v.prepare(live, next, layer)
 	}
-	if v.Outside != "" {
-		for name := range v.stagingDirs(dir) {
-			err := whiteOut(layer, name)
-			if v.Hide {
-				must(err)
-			}
-		}
+	for name := range v.stagingDirs(live) {
+		_ = whiteOut(layer, name) // else the check finds an empty directory there
 	}
+	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
+	lower, upper, work := mustValue(live.Open(".")), mustValue(memory.Open("upper")), mustValue(memory.Open("work"))
 	options := "lowerdir=" + fdPath(lower) + ",upperdir=" + fdPath(upper) + ",workdir=" + fdPath(work)
 	if os.Geteuid() != 0 {
 		options += ",userxattr"
 	}
-	attach("overlay", "overlay", fdPath(lower), "overlay", 0, options)
-	must(errors.Join(lower.Close(), staged.Close(), upper.Close(), work.Close()))
-	for at, f := range mounts {
-		attach(at, fdPath(f), v.Dir+"/"+at, "", unix.MS_BIND|unix.MS_REC, "")
+	err = attach("overlay", "overlay", fdPath(lower), "overlay", 0, options)
+	must(errors.Join(lower.Close(), upper.Close(), work.Close()))
+	if err == nil && os.SameFile(mustValue(live.Stat(".")), mustValue(v.openDir().Stat("."))) {
+		err = errors.New("an overlay has no effect on the root directory")
 	}
-	must(os.Chdir(before))
-	return layer, cleared
+	return cleared, err
 }
 
 // prepare makes those changes in the upper layer that an overlay without root cannot make. It returns the paths whose old entries it
@@ -59,63 +53,47 @@ func (v *Spec) overlay(dir, next *os.Root) (layer *os.Root, cleared layout.Set) 
 // attribute user.*, which tmpfs lacks before Linux 6.6.
 func (v *Spec) prepare(lower, next, upper *os.Root) (cleared layout.Set) {
 	cleared = layout.Set{}
-	paths := slices.Concat(v.Put, v.Gone)
-	slices.Sort(paths) // a directory comes before its files
-	for _, path := range paths {
-		if cleared.Covers(path) || !copyUp(lower, upper, layout.Parent(path)) {
+	for _, file := range v.changed() {
+		at := path.Join(v.Live, file)
+		if cleared.Covers(file) || !copyUp(lower, upper, layout.Parent(at)) {
 			continue
 		}
-		old, err := lower.Lstat(path)
+		old, err := lower.Lstat(at)
 		if err != nil {
 			continue
 		}
-		staged, err := next.Lstat(path)
-		becomesDir := err == nil && staged.IsDir() && v.Live == "" // with Live it becomes a link
+		staged, err := next.Lstat(file)
 		switch {
 		case old.IsDir():
-			cleared[path] = whiteOut(upper, path) == nil // or else the overlay tries
-		case becomesDir:
-			must(upper.Mkdir(path, 0o700))
-			imitate(upper, path, staged)
-			cleared[path] = true
+			cleared[file] = whiteOut(upper, at) == nil // or else the overlay tries
+		case err == nil && staged.IsDir():
+			must(upper.Mkdir(at, 0o700))
+			must(ImitateDir(next, file, upper, at))
+			cleared[file] = true
 		}
 	}
 	return cleared
 }
 
 // whiteOut hides a path of the lower layer. Before Linux 5.8 that needs CAP_MKNOD.
-func whiteOut(upper *os.Root, path string) error {
-	parent := mustValue(upper.Open(layout.Parent(path)))
-	return errors.Join(unix.Mknodat(int(parent.Fd()), layout.Name(path), unix.S_IFCHR, 0), parent.Close())
+func whiteOut(upper *os.Root, at string) error {
+	parent := mustValue(upper.Open(layout.Parent(at)))
+	return errors.Join(unix.Mknodat(int(parent.Fd()), layout.Name(at), unix.S_IFCHR, 0), parent.Close())
 }
 
 // stagingDirs returns the names under which the mirrors of a directory stage their files. One write may change the files of several,
 // which then check at the same time.
 func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
-	names := layout.NewSet(v.Next)
-	if !v.Hide && !v.renames(dir) { // only showCopy has an overlay, and a listing would count as the check's
-		return names
-	}
+	names := layout.Set{}
 	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
-		if layout.IsMarker(e.Name()) {
+		switch {
+		case e.Name() == v.Next:
+			names[v.Next] = true
+		case layout.IsMarker(e.Name()):
 			names[layout.NextDirOf(e.Name())] = true
 		}
 	}
 	return names
-}
-
-// imitate makes a directory of the upper layer look like the real one, as far as the process may. In a user namespace the owner may be
-// one that it cannot name, and a service may not set the setgid bit.
-//
-// It avoids Root.Chmod, which calls fchmodat2. An older systemd refuses that call with EPERM, and Go falls back only after ENOSYS.
-func imitate(upper *os.Root, dir string, info fs.FileInfo) {
-	st := info.Sys().(*syscall.Stat_t)
-	f := mustValue(upper.Open(dir))
-	_ = f.Chown(int(st.Uid), int(st.Gid))
-	if f.Chmod(info.Mode()) != nil {
-		must(f.Chmod(info.Mode() &^ (fs.ModeSetgid | fs.ModeSetuid)))
-	}
-	must(f.Close())
 }
 
 // copyUp makes a directory and its parents in the upper layer, and reports whether the lower one has it. The kernel refuses to do so for
@@ -132,17 +110,39 @@ func copyUp(lower, upper *os.Root, dir string) bool {
 		return false
 	}
 	must(upper.Mkdir(dir, 0o700))
-	imitate(upper, dir, info)
+	must(ImitateDir(lower, dir, upper, dir))
 	return true
 }
 
-// openMounts opens what is mounted below a directory, without what is mounted below that.
-func openMounts(dir *os.Root) map[string]*os.File {
-	found, seen := map[string]*os.File{}, layout.Set{}
+// mountsBelow returns what is mounted below a directory, without what is mounted below that.
+func mountsBelow(dir *os.Root) layout.Set {
+	found := layout.Set{}
 	for _, at := range mustValue(fsys.OS{}.MountsBelow(dir.Name())) {
-		if !seen.HasAncestorOf(at) {
-			found[at], seen[at] = mustValue(dir.OpenFile(at, unix.O_PATH, 0)), true
+		if !found.HasAncestorOf(at) {
+			found[at] = true
 		}
 	}
 	return found
+}
+
+// passThrough mounts over the overlay what does not work through it: other mounts, and the sockets and pipes by which a check may ask
+// a daemon. It looks for those in the upper directories first.
+func passThrough(live, overlay *os.Root, mounts layout.Set) {
+	for at := range mounts {
+		must(bind(live, at, overlay, at))
+	}
+	for dirs, searched := []string{"."}, 0; len(dirs) > 0 && searched < maxSearched; dirs = dirs[1:] {
+		entries, _ := fs.ReadDir(live.FS(), dirs[0]) // the check cannot list it either
+		searched += len(entries)
+		for _, e := range entries {
+			at := layout.Join(dirs[0], e.Name())
+			switch {
+			case mounts[at]:
+			case e.IsDir():
+				dirs = append(dirs, at)
+			case e.Type()&(fs.ModeSocket|fs.ModeNamedPipe) != 0:
+				_ = bind(live, at, overlay, at) // it may be gone by now
+			}
+		}
+	}
 }

@@ -3,7 +3,6 @@ package tree
 import (
 	"errors"
 	"io/fs"
-	"maps"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
@@ -54,66 +53,22 @@ func (t *Tree) MakeStagingDirs(dir string, files *Tree, replaces bool) error {
 	return fsys.CopyDirAttrs(model, made, t.owner, t.group)
 }
 
-// LinkStaged links files into the staging directory, and leaves out those that are gone. They are below from in the root. Files and
-// replaces are those of MakeStagingDirs.
-func (t *Tree) LinkStaged(from string, paths []string, files *Tree, replaces bool) error {
+// LinkStaged links files into the staging directory, which is the next generation, and leaves out those that are gone. They are below
+// from in the root. Files is that of MakeStagingDirs.
+func (t *Tree) LinkStaged(from string, paths []string, files *Tree) error {
 	if err := t.MakeDirs(layout.NextDir); err != nil {
 		return err
 	}
-	if !replaces {
-		// These names need no sync. Only the check reads them, the journal does not name them, and the next start removes them.
-		needed := maps.Clone(t.unsynced)
-		defer func() { t.unsynced = needed }()
-	}
 	for _, path := range paths {
-		if err := t.MakeStagingDirs(layout.Parent(path), files, replaces); err != nil {
+		if err := t.MakeStagingDirs(layout.Parent(path), files, true); err != nil {
 			return err
 		}
 		err := t.Link(from+path, layout.NextDir+"/"+path)
-		if errors.Is(err, fs.ErrPermission) && !replaces { // the edit of another user may not get a second name
-			err = t.Save(from+path, t, layout.NextDir+"/"+path)
-		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return nil
-}
-
-// CopyStaged is LinkStaged with copies, for a check alone. After an error it leaves none of them.
-func (t *Tree) CopyStaged(paths []string) error {
-	needed := maps.Clone(t.unsynced) // as in LinkStaged
-	defer func() { t.unsynced = needed }()
-	for n, path := range paths {
-		err := t.copyStaged(path)
-		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		for _, copied := range paths[:n] {
-			err = errors.Join(err, t.Discard(layout.NextDir+"/"+copied))
-		}
-		return err
-	}
-	return nil
-}
-
-func (t *Tree) copyStaged(path string) error {
-	if err := t.MakeStagingDirs(layout.Parent(path), t, false); err != nil {
-		return err
-	}
-	at := layout.NextDir + "/" + path
-	info, err := t.Lstat(path)
-	if err != nil {
-		return err
-	}
-	if !info.Mode().IsRegular() { // a local edit without content, such as a symbolic link
-		return t.Link(path, at)
-	}
-	_, to, err := t.openParents(path, at) // both stay open while CopyTo reads the file
-	if err != nil {
-		return err
-	}
-	return t.CopyTo(path, to, layout.Name(path), false)
 }
 
 // inheritFrom replaces an empty directory by one that was made in model, if model passes on something else. Setting the attributes
