@@ -36,6 +36,7 @@ func actsAsRoot(h *host) {
 syncagent mirror /mounts /home/ann/conf --service mounts --on-change 'mount -a --fstab $DIR/fstab && touch /root/ran /tmp/ran'
 mountpoint /srv/cache; rm /root/ran /tmp/ran
 code=0; syncagent mirror /mounts /srv/failing --service failing --on-change false || code=$?; [ $code = 8 ]
+code=0; syncagent mirror /mounts /srv/refused --service refused --check false || code=$?; [ $code = 8 ]; syncagent services remove refused
 systemctl is-active syncagent-mirror@failing; syncagent services remove failing`)
 }
 

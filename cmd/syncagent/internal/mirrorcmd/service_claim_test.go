@@ -12,6 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/cause"
 	"syncagent/internal/lazyregexp"
 )
 
@@ -97,11 +98,11 @@ func TestServicePrintsTheFailureOfItsFirstCommand(t *testing.T) {
 }
 
 func TestServiceFailsIfItsFirstFilesAreRefused(t *testing.T) {
-	for result, fails := range map[apiv1.Verdict_Result]bool{apiv1.Verdict_RESULT_REFUSED: true, apiv1.Verdict_RESULT_PASSED: false} {
-		m := &apiv1.Mirror{State: "incomplete", Verdict: &apiv1.Verdict{Result: result}} // without a refusal: a local edit stays
+	for why, fails := range map[string]bool{cause.Refused: true, cause.Drifted: false} {
+		m := &apiv1.Mirror{State: "incomplete", Cause: why, Verdict: &apiv1.Verdict{Result: apiv1.Verdict_RESULT_PASSED}}
 		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, io.Discard), &unit.Service{}, m, nil, false)
 		if !ended || (err != nil) != fails {
-			t.Errorf("%s: %t, %v", result, ended, err)
+			t.Errorf("%s: %t, %v", why, ended, err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
@@ -98,7 +99,7 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 	switch {
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
 		return false, nil
-	case state != mirror.StateOK && refused:
+	case state != mirror.StateOK && (refused || m.GetCause() == cause.Refused): // the verdict is only about files in place
 		noteOutput(env, m.GetLastOutput())
 		return true, commandFails("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 	case state != mirror.StateOK:
