@@ -33,7 +33,7 @@ func TestUploadWithASize(t *testing.T) {
 	}
 }
 
-// Node cancels a stream by ending it, and resets it a moment later.
+// Node cancels a stream by ending it, and resets it a moment later. The wait for that must leave room for a short deadline.
 func TestUploadThatIsResetAfterItsEnd(t *testing.T) {
 	message, err := proto.Marshal(&apiv1.UploadRequest{Put: &apiv1.PutRequest{Path: "/x"}, Data: []byte("half")})
 	if err != nil {
@@ -54,6 +54,7 @@ func TestUploadThatIsResetAfterItsEnd(t *testing.T) {
 			}
 			r := httptest.NewRequestWithContext(ctx, http.MethodPost, apiv1connect.KVUploadProcedure, strings.NewReader(body))
 			r.Header.Set("Content-Type", "application/grpc")
+			r.Header.Set("Grpc-Timeout", "250m")
 			handler.ServeHTTP(httptest.NewRecorder(), r)
 		})
 		if stored := len(s.fake.Items) > 0; stored == reset {

@@ -50,8 +50,8 @@ func (s *Service) ReadValue(ctx context.Context, op *crdtstore.Op, r io.Reader) 
 }
 
 // resetWait is how long a gRPC upload without a size can be cancelled after its end. To cancel, Node ends a stream and only then resets it.
-// The time covers a reset that TCP has to send twice more, each after at least 200 ms.
-const resetWait = time.Second
+// That end is the same frame as the end of a whole value, so no time is long enough, and each such upload pays for it.
+const resetWait = 200 * time.Millisecond
 
 // Upload serves writes of values of any size.
 func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1.UploadRequest]) (*connect.Response[apiv1.WriteResponse], error) {
