@@ -26,14 +26,25 @@ func read(t *testing.T, name string) string {
 	return string(b)
 }
 
-// TestUnits holds that the units parse, and that the services stay as locked up as they are. Those of mirrors and templates run as root.
+// TestUnits holds that the units parse, that the agent stays as locked up as it is, and that the units of root have no sandbox.
 func TestUnits(t *testing.T) {
-	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "43", "syncagent-render@.service": "43", "syncagent-services.service": "43"} {
-		t.Run(unit, func(t *testing.T) { checkUnit(t, unit, threshold) })
+	sandbox := regexp.MustCompile(`(?m)^(Protect|Private|Restrict|SystemCall|Capability|NoNewPrivileges|ReadOnly|Inaccessible).*`)
+	for _, unit := range []string{"syncagent-mirror@.service", "syncagent-render@.service", "syncagent-services.service"} {
+		t.Run(unit, func(t *testing.T) {
+			checkUnit(t, unit)
+			text := read(t, unit)
+			if sandbox.MatchString(text) || !strings.Contains(text, "\nUMask=0077\n") {
+				t.Errorf("want UMask=0077 and no sandbox, got %q", sandbox.FindAllString(text, -1))
+			}
+		})
 	}
+	t.Run("syncagent.service", func(t *testing.T) {
+		checkUnit(t, "syncagent.service")
+		checkExposure(t, "syncagent.service", "20")
+	})
 }
 
-func checkUnit(t *testing.T, unit, threshold string) {
+func checkUnit(t *testing.T, unit string) {
 	section, seen := "", map[string]bool{}
 	addsUp := map[string]bool{"SystemCallFilter": true, "ConditionPathExists": true, "ExecReload": true}
 	for i, line := range strings.Split(read(t, unit), "\n") {
@@ -55,6 +66,9 @@ func checkUnit(t *testing.T, unit, threshold string) {
 		t.Error("the unit stays down after a signal such as SIGPIPE")
 	}
 	checkStop(t, read(t, unit))
+}
+
+func checkExposure(t *testing.T, unit, threshold string) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is not installed: the unit was not rated")
