@@ -31,7 +31,8 @@ import (
 // failingAgent fails the reports of a service with a code. Without one, it lets every change go.
 type failingAgent struct {
 	apiv1connect.MirrorsClient
-	code atomic.Pointer[api.Code]
+	code      atomic.Pointer[api.Code]
+	signedOff atomic.Bool
 }
 
 func (a *failingAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
@@ -39,6 +40,7 @@ func (a *failingAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv
 	if code != nil && (*code == api.CodeDenied || !prepares) {
 		return nil, api.Errorf(*code, "no")
 	}
+	a.signedOff.Store(r.Msg.GetEnded())
 	if !prepares {
 		pause.For(ctx, time.Second)
 	}
@@ -52,19 +54,34 @@ type refusedService struct {
 	store      *fake.Store
 	dir, state string
 	log        bytes.Buffer
+	signOff    bool
 }
 
 func newRefusedService(t *testing.T) *refusedService {
 	return &refusedService{t: t, store: fake.NewStore(), dir: t.TempDir(), state: t.TempDir()}
 }
 
-// run lets a new process of the service run for a minute.
-func (s *refusedService) run(waves ...string) {
+// open returns the mirror of a new process.
+func (s *refusedService) open(warnOnce func(string), waves ...string) *Mirror {
 	settings := &config.MirrorConfig{Prefix: "/p", Dir: s.dir, Mode: "pull", ChangeConfig: config.ChangeConfig{Waves: waves}}
-	one, err := New(settings, source.InAgent(s.store), Setup{StateDir: s.state, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Poll: time.Second})
+	setup := Setup{StateDir: s.state, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Poll: time.Second, SignOff: s.signOff, WarnOnce: warnOnce}
+	one, err := New(settings, source.InAgent(s.store), setup)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	return one
+}
+
+// single returns the mirror of a single run with waves. It asks s.agent, and not the agent of its source.
+func (s *refusedService) single() *Mirror {
+	one := s.open(func(string) {}, "1", "all")
+	one.source, one.prepare = nil, prepareBy(&client.Client{Mirrors: &s.agent})
+	return one
+}
+
+// run lets a new process of the service run for a minute.
+func (s *refusedService) run(waves ...string) {
+	one := s.open(nil, waves...)
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	_ = one.Serve(ctx, &client.Client{Mirrors: &s.agent}) // it ends with ctx
@@ -115,6 +132,54 @@ func TestG14_OnlyWavesNeedTheRightToReport(t *testing.T) {
 		s.run()
 		s.want("without waves", "first")
 	})
+}
+
+func TestG14_WavesWithoutTheRightStillRemoveExpiredValues(t *testing.T) {
+	for _, name := range []string{"service", "single run"} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newRefusedService(t)
+				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("old")})
+				s.write(crdtstore.Op{Path: "/p/token", Value: []byte("secret"), Expires: time.Now().Add(time.Hour)})
+				s.run("1", "all")
+				token := filepath.Join(s.dir, "token")
+				if _, err := os.Stat(token); err != nil {
+					t.Fatal(err)
+				}
+				s.agent.code.Store(new(api.CodeDenied))
+				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("new")})
+				time.Sleep(2 * time.Hour)
+				s.write(crdtstore.Op{Path: "/p/token", Delete: true}) // this store lets nothing expire by itself
+				if name == "service" {
+					s.run("1", "all")
+				} else {
+					_, previewed := s.single().Preview(t.Context())
+					for _, err := range []error{previewed, s.single().Once(t.Context())} {
+						if codeOf(err) != api.CodeDenied || !strings.Contains(err.Error(), "the right `control`") {
+							t.Errorf("it does not name the right: %v", err)
+						}
+					}
+				}
+				s.want("without the right", "old")
+				if _, err := os.Stat(token); !errors.Is(err, os.ErrNotExist) {
+					t.Errorf("the expired value is still there: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestServiceSignsOffOnlyIfItIsToldTo(t *testing.T) {
+	for _, signOff := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			s := newRefusedService(t)
+			s.signOff = signOff
+			s.run()
+			if s.agent.signedOff.Load() != signOff {
+				t.Errorf("with SignOff %t, its last report says the opposite", signOff)
+			}
+		})
+	}
 }
 
 // A service of 0.9.0 sends such a report after any error. It would drop its waves or stand still after a refusal.

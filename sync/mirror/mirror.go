@@ -32,6 +32,8 @@ var (
 
 	// ErrNoGoodFiles is of Once with waves: the source may show a stopped change, and the directory stays empty.
 	ErrNoGoodFiles = errors.New("it has no files yet, and cannot get the last good ones")
+	// ErrMayNotAsk is for Options.Running. Once then takes no change, removes expired files, and fails with that error.
+	ErrMayNotAsk = errors.New("it may not ask what other hosts run")
 )
 
 // HaltError says why a mirror does nothing until an operator acts: its root is not the directory that it mirrored into before.

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -31,9 +32,13 @@ func (s *session) followOthers(ctx context.Context) error {
 	return s.stepper.FollowOthers(ctx)
 }
 
-// tellChoice warns if the directory is not what both the source shows and other hosts run. It is an error if that leaves it empty.
+// tellChoice warns if the directory is not what both the source shows and other hosts run. It is an error if that leaves it empty,
+// or if the next run could not ask them either.
 func (s *session) tellChoice() error {
 	choice := s.stepper.Standing().Choice
+	if errors.Is(choice.Unsure, ErrMayNotAsk) {
+		return choice.Unsure
+	}
 	if choice.Keeps && s.j.FileCount() == 0 {
 		return fmt.Errorf("mirror %s: %w: %s", s.o.title(), ErrNoGoodFiles, choice.Why)
 	}

@@ -30,6 +30,7 @@ type Choice struct {
 	Why      string   // it does not
 	Keeps    bool     // no change goes live; the session is not pinned
 	Unproven bool     // it gets the state of the source, for which no host vouches
+	Unsure   error    // of Options.Running
 }
 
 // FollowOthers chooses the state for such a session. Call it after each list of the source.
@@ -45,7 +46,7 @@ func (s *Stepper) FollowOthers(ctx context.Context) error {
 	resume()
 
 	var err error
-	choice := Choice{Why: "the hosts with these waves have not passed that"}
+	choice := Choice{Why: "the hosts with these waves have not passed that", Unsure: unsure}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
