@@ -52,8 +52,7 @@ type gated struct {
 
 func (g gated) isDue() bool { return len(g.change) > 0 && (g.turn.Take || g.needsLock) }
 
-// pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked, or whose
-// agent knows no locks.
+// pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked.
 func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
 	l.due = main.isDue() || aside.isDue() || len(main.released)+len(aside.released) > 0
 	if l.lacks(main.change, aside.change) {

@@ -33,7 +33,7 @@ type UserOptions struct {
 	Journal func() string
 	// Use returns what the mirror is doing at present.
 	Use func() restartlock.Use
-	// Ask sends a request to the agent. It returns no answer and no error if the agent's release has no restart locks.
+	// Ask sends a request to the agent.
 	Ask func(context.Context, *apiv1.LockRequest) (*apiv1.LockAnswer, error)
 	// Log gets each new reason of a wait.
 	Log *slog.Logger

@@ -21,8 +21,7 @@ func (d policyDenialError) Unwrap() []error { return []error{d.error, mirror.Err
 // markDenial returns the error of a read of path, wrapped in policyDenialError if the policy is its cause.
 //
 // It has to ask the agent, because a refused certificate and the agent's own limits for its callers (local_rules) give the same error
-// code as the policy. An agent of an earlier release cannot answer that, so its denials stay plain failures. Inside the agent no call
-// is denied: a forbidden path is absent, and WithRights makes up for that.
+// code as the policy. Inside the agent no call is denied: a forbidden path is absent, and WithRights makes up for that.
 func (s Source) markDenial(ctx context.Context, path string, err error) error {
 	if s.Client == nil || codeOf(err) != api.CodeDenied {
 		return err

@@ -52,7 +52,7 @@ func byPath(v template.Value, path string) int { return strings.Compare(v.Path, 
 var errLarge = errors.New("a list does not include large values")
 
 // update brings the cache to the present state by asking the agent for the changes since the cursor. It reports whether any cached value
-// has changed. If the agent cannot name the changes, as those of earlier releases never can, it empties the cache and reports true.
+// has changed. If the agent cannot name the changes, it empties the cache and reports true.
 func (c *valueCache) update(ctx context.Context, agent transport) (changed bool) {
 	prefixes := slices.Collect(maps.Keys(c.values))
 	for l := range c.lists {

@@ -90,7 +90,7 @@ func (s Source) view(ctx context.Context, cache *valueCache, fn func(template.Re
 //   - It has read only from the cache, whose values are all of one state.
 //   - The update of the cache after it changes nothing that it has read.
 //   - It has read the same versions from the agent as the rendering before it, and both began with an empty cache. Then each path had
-//     its version all the time between the two. This is the only proof with agents of earlier releases, which cannot list changes.
+//     its version all the time between the two. This is the only proof if the agent cannot name the changes.
 func (s Source) viewOverHTTP(ctx context.Context, cache *valueCache, fn func(template.Reader) error) error {
 	var before map[string]record.Version // what the last rendering has read, if it began with an empty cache
 	verifiable := false                  // the cache has all that the last rendering has read

@@ -12,7 +12,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Without --for, a wait goes as far as each host goes. The API has no such stage, and the agent may be of an earlier release. So the
+// Without --for, a wait goes as far as each host goes. The API has no such stage. So the
 // command asks twice: whether all hosts have stored the versions, and then whether those with a mirror have run their commands.
 
 // awaitFurthest waits until the hosts have stored every version, and have reloaded where they mirror it.
