@@ -60,6 +60,7 @@ func parseYAML(text []byte, check func() error) (*yaml.Node, error) {
 // documents calls fn with the first line and the top node of each document.
 func documents(text []byte, check func() error, fn func(line int, top *yaml.Node) error) error {
 	in := &checkedReader{text: bytes.NewReader(text), check: check}
+	hasAnchors := bytes.IndexByte(text, '&') >= 0
 	for d := yaml.NewDecoder(in); ; {
 		var document yaml.Node
 		err := d.Decode(&document)
@@ -69,7 +70,10 @@ func documents(text []byte, check func() error, fn func(line int, top *yaml.Node
 		if err != nil {
 			return cmp.Or(in.err, SyntaxError(err, text))
 		}
-		if err := cmp.Or(checkAnchors(&document), fn(document.Line, document.Content[0])); err != nil {
+		if hasAnchors {
+			err = checkAnchors(&document)
+		}
+		if err := cmp.Or(err, fn(document.Line, document.Content[0])); err != nil {
 			return err
 		}
 	}

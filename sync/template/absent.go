@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
-	"strings"
 )
 
 // A field that does not exist is absent, which text/template represents as nil. A field that is null has a type of its own, because
@@ -107,50 +105,4 @@ func (r *run) shown(pipe string, v any) (any, error) {
 		return nil, fmt.Errorf("{{ %s }}: %w", pipe, standsIn)
 	}
 	return v, nil
-}
-
-// Parsers turn an empty text into zero or an empty map, and `with` skips null. A template may rely on that for a text that it has
-// declared optional: a literal, or the result of a function with a default. Anywhere else it would hide a broken value.
-
-// optionalTexts holds those texts. It knows a text by its content, and the latest source counts.
-type optionalTexts struct {
-	texts map[string]bool
-	seen  int // how many of the values that the rendering has read are taken into account
-}
-
-func (o *optionalTexts) add(read []readText, text string) {
-	o.forget(read)
-	o.texts[text] = true
-}
-
-func (o *optionalTexts) has(read []readText, text string) bool {
-	o.forget(read)
-	return o.texts[text]
-}
-
-func (o *optionalTexts) forget(read []readText) {
-	for _, v := range read[o.seen:] {
-		delete(o.texts, v.text)
-		delete(o.texts, strings.TrimSpace(v.text))
-	}
-	o.seen = len(read)
-}
-
-// required returns an error if a parser has made nothing of a text that is not optional.
-func (r *run) required(args []any, result any) error {
-	if !isNull(result) && !slices.Contains(args, "") {
-		return nil
-	}
-	text, _ := textOf(args[len(args)-1])
-	if isNull(result) && text != "" {
-		return r.unlessOptional(text, "it parses as null")
-	}
-	return r.unlessOptional("", "it is empty")
-}
-
-func (r *run) unlessOptional(text, reason string) error {
-	if len(r.missing) > 0 || r.optional.has(r.texts, text) {
-		return nil
-	}
-	return &textError{text: text, reason: reason + ": if the value is optional, read it with a default"}
 }

@@ -38,6 +38,10 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 	for name, fn := range functions {
 		f := &function{reflect.ValueOf(fn), traitsOf(name)}
 		out[name] = func(args ...any) (any, error) { return r.call(f, args) }
+		if f.is(parses) {
+			twin := &function{f.fn, f.traits &^ parses}
+			r.twins[optionalPrefix+name] = func(args ...any) (any, error) { return r.call(twin, args) }
+		}
 	}
 	return out
 }
@@ -234,14 +238,12 @@ func (r *run) measureArguments(f *function, args []any) (size, error) {
 
 // checkResult refuses a result that hides a failure, and charges the others.
 func (r *run) checkResult(f *function, args []any, result any) error {
-	text, isText := result.(string)
+	text, _ := result.(string)
 	switch {
 	case f.is(parses):
 		if err := r.required(args, result); err != nil {
 			return err
 		}
-	case f.is(hasDefault) && isText && (len(args) > 1 || !f.is(mayRequire)):
-		r.optional.add(r.texts, text)
 	case f.is(cuts) && !utf8.ValidString(text) && !slices.ContainsFunc(args, notUTF8):
 		return errors.New("it would cut a character in two")
 	}

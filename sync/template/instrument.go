@@ -23,7 +23,7 @@ func (r *run) count(t *template.Template) {
 	t.Funcs(template.FuncMap{
 		"_enter": r.enter, "_leave": r.leave, "_returned": r.returned, "_shown": r.shown, "_ranged": r.ranged,
 		"_field": withField, "_number": r.numberLiteral, "nil": func() any { return null(nil) },
-	}).Funcs(r.guarded(template.FuncMap{"_toYAML": toYAMLBeforeLineEnd}))
+	}).Funcs(r.guarded(template.FuncMap{"_toYAML": toYAMLBeforeLineEnd})).Funcs(r.twins)
 	hasTextMaps := r.t.Functions != Confd && makesTextMap.MatchString(r.t.Text)
 	for _, defined := range t.Templates() {
 		if defined.Tree == nil || r.counted[defined.Tree] {
@@ -32,9 +32,6 @@ func (r *run) count(t *template.Template) {
 		r.counted[defined.Tree] = true
 		f := frame{hasTextMaps: hasTextMaps}
 		f.list(defined.Root, spot{})
-		for _, text := range f.literals {
-			r.optional.add(r.texts, text)
-		}
 		r.addNamed(f.calls)
 		size := f.variables + f.deepest*nestingCost
 		defined.Root.Nodes = slices.Concat(action("_enter", intLiteral(size)), defined.Root.Nodes, action("_leave", intLiteral(size)))
@@ -44,13 +41,13 @@ func (r *run) count(t *template.Template) {
 // makesTextMap matches the functions that return a map[string]string.
 var makesTextMap = lazyregexp.New(`splitToMap|sprig_splitn?\b`)
 
-// frame finds out how much stack a definition needs and which literals it has, while it adds the calls of count to it.
+// frame finds out how much stack a definition needs and which keys it names, while it adds the calls of count to it.
 type frame struct {
 	hasTextMaps bool // the template may have such a map
 
 	variables, deepest int
 	calls              []literalCall
-	literals           []string
+	scope              []variable // those that are visible, the innermost last
 }
 
 // spot says where a list of nodes stands.
@@ -58,6 +55,7 @@ type spot struct {
 	depth    int
 	inPair   bool // its dot is a *Pair
 	lineEnds bool // the next text after it begins with a line end
+	dot      origin
 }
 
 // list instruments a list of nodes.
@@ -65,6 +63,7 @@ func (f *frame) list(list *parse.ListNode, at spot) {
 	if list == nil {
 		return
 	}
+	defer f.endScope(len(f.scope))
 	for i, n := range list.Nodes {
 		here := at
 		if i+1 < len(list.Nodes) {
@@ -91,6 +90,9 @@ func (f *frame) list(list *parse.ListNode, at spot) {
 	}
 }
 
+// endScope forgets all but the first variables.
+func (f *frame) endScope(outer int) { f.scope = f.scope[:outer] }
+
 func (f *frame) action(n *parse.ActionNode, at spot) {
 	text := n.Pipe.String() // as its author wrote it
 	f.pipe(n.Pipe, at)
@@ -115,7 +117,11 @@ func (f *frame) action(n *parse.ActionNode, at spot) {
 var indenting = []string{"indent", "sprig_indent", "sprig_nindent"}
 
 func (f *frame) branch(b *parse.BranchNode, at, body spot) {
-	f.pipe(b.Pipe, at)
+	defer f.endScope(len(f.scope))
+	from := f.pipe(b.Pipe, at)
+	if b.NodeType == parse.NodeWith {
+		body.dot = from
+	}
 	at.depth++
 	body.depth = at.depth
 	f.list(b.List, body)
@@ -161,9 +167,10 @@ func (o *output) Write(b []byte) (int, error) {
 	return o.capped.Write(b)
 }
 
-func (f *frame) pipe(p *parse.PipeNode, at spot) {
+// pipe instruments a pipeline, and returns the origin of its result.
+func (f *frame) pipe(p *parse.PipeNode, at spot) (from origin) {
 	if p == nil {
-		return
+		return fromValue
 	}
 	f.variables, f.deepest = f.variables+len(p.Decl), max(f.deepest, at.depth)
 	at.depth++
@@ -181,16 +188,23 @@ func (f *frame) pipe(p *parse.PipeNode, at spot) {
 		if isMethod {
 			commands = append(commands, command(c.Pos, "_returned", literal(c.Pos, method)))
 		}
+		var operands []origin
 		for j, arg := range c.Args {
-			f.inner(arg, at)
+			operands = append(operands, f.inner(arg, at))
 			// Only the methods of scratch take any value. For the others, text/template has to convert a number.
 			typed := arg.Type() == parse.NodeNumber && !strings.Contains(method, "Set")
 			if !isMethod || (j > 0 && !typed) {
 				c.Args[j] = f.operand(arg, at)
 			}
 		}
+		if i > 0 {
+			operands = append(operands, from)
+		}
+		from = passOn(c, operands)
 	}
 	p.Cmds = commands
+	f.declare(p, from)
+	return from
 }
 
 // inlineField turns .a | f into f .a, so that an error of f names the field.
@@ -206,14 +220,15 @@ func inlineField(p *parse.PipeNode) {
 	}
 }
 
-// inner instruments the pipeline in the parentheses of an operand.
-func (f *frame) inner(n parse.Node, at spot) {
-	if chain, ok := n.(*parse.ChainNode); ok {
-		n = chain.Node
+// inner instruments the pipeline in the parentheses of an operand, and returns the origin of the operand.
+func (f *frame) inner(n parse.Node, at spot) origin {
+	switch n := n.(type) {
+	case *parse.ChainNode:
+		f.inner(n.Node, at)
+	case *parse.PipeNode:
+		return f.pipe(n, at)
 	}
-	if p, ok := n.(*parse.PipeNode); ok {
-		f.pipe(p, at)
-	}
+	return f.originOf(n, at)
 }
 
 // operand returns what stands in place of an operand. nil becomes null, a number with a point or an exponent keeps its text, and a field
@@ -221,8 +236,6 @@ func (f *frame) inner(n parse.Node, at spot) {
 func (f *frame) operand(n parse.Node, at spot) parse.Node {
 	pos := n.Position()
 	switch n := n.(type) {
-	case *parse.StringNode:
-		f.literals = append(f.literals, n.Text)
 	case *parse.NilNode:
 		return parse.NewIdentifier("nil").SetPos(pos)
 	case *parse.NumberNode:
@@ -309,7 +322,7 @@ func intLiteral(n int) parse.Node {
 }
 
 // added matches the calls of count. Its groups are what the author wrote.
-var added = lazyregexp.New(` \| _returned "\w+"|\(_field (?:\.|(.+?)) "\w+"\)|\(_number "([^"]*)"\)|_(toYAML)`)
+var added = lazyregexp.New(` \| _returned "\w+"|\(_field (?:\.|(.+?)) "\w+"\)|\(_number "([^"]*)"\)|_(toYAML)|` + optionalPrefix)
 
 // withoutAdded removes them from an error that quotes a part of the template.
 func withoutAdded(text string) string { return added.ReplaceAllString(text, "$1$2$3") }

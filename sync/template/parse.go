@@ -57,16 +57,41 @@ func unmarshal[T any](s string) (any, error) {
 	if _, fits := v.(T); !fits && v != nil {
 		return nil, invalid
 	}
-	v, err := fromJSON(v)
+	names := 0
+	v, err := fromJSON(v, &names)
 	if err != nil {
 		invalid.reason = "a number is too large"
+		return nil, invalid
+	}
+	if names != namesIn(s) { // encoding/json keeps the last of two equal names
+		invalid.reason = "a name occurs twice in one object"
+		_, err = parseYAML(s) // it knows the line
+		if twice, ok := errors.AsType[*textError](err); ok {
+			invalid.line = twice.line
+		}
 		return nil, invalid
 	}
 	return v, nil
 }
 
-// fromJSON replaces the numbers and nulls in a decoded value by those of templates. It changes lists and maps in place.
-func fromJSON(v any) (_ any, err error) {
+// namesIn counts the names of all objects in valid JSON.
+func namesIn(s string) (names int) {
+	quoted := false
+	for i := 0; i < len(s); i++ {
+		switch c := s[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case c == ':' && !quoted:
+			names++
+		}
+	}
+	return names
+}
+
+// fromJSON replaces the numbers and nulls in a decoded value by those of templates, and counts its names. It changes lists and maps in place.
+func fromJSON(v any, names *int) (_ any, err error) {
 	switch v := v.(type) {
 	case nil:
 		return null(nil), nil
@@ -74,12 +99,13 @@ func fromJSON(v any) (_ any, err error) {
 		return jsonNumber(string(v))
 	case []any:
 		for i := 0; i < len(v) && err == nil; i++ {
-			v[i], err = fromJSON(v[i])
+			v[i], err = fromJSON(v[i], names)
 		}
 	case map[string]any:
+		*names += len(v)
 		for name, element := range v {
 			if _, isText := element.(string); !isText && err == nil {
-				v[name], err = fromJSON(element)
+				v[name], err = fromJSON(element, names)
 			}
 		}
 	}

@@ -87,6 +87,38 @@ func TestAbsentFields(t *testing.T) {
 	}...))
 }
 
+func TestOnlyADefaultMakesATextOptional(t *testing.T) {
+	const empty = "!it is empty"
+	checkResults(t, Consul, []result{
+		{`{{ $a := key "blank" }}{{ $b := keyOrDefault "x" "" }}{{ $a | parseInt }}`, empty},
+		{`{{ $b := keyOrDefault "x" "" }}{{ $a := key "blank" }}{{ $b | parseInt }}`, "0"},
+		{`{{ if ne .host "" }}{{ parseInt .blank }}{{ end }}`, empty},
+		{`{{ parseBool (keyOrDefault "json" "{}" | parseJSON).blank }}`, empty},
+		{`{{ keyOrDefault "x" "blank" | key | parseJSON }}`, empty}, {`{{ trimPrefix "a" (key "blank") | parseInt }}`, empty},
+		{`{{ $v := key "blank" }}{{ if $v := "a" }}{{ $v := "" }}{{ end }}{{ parseInt $v }}`, empty},
+		{`{{ $v := "" }}{{ if false }}{{ $v = key "json" }}{{ end }}{{ parseJSON $v | len }}`, "0"},
+		{`{{ parseInt (trimSpace (keyOrDefault "x" " ")) }} {{ or .x "" | trimSpace | parseBool }}`, "0 false"},
+		{`{{ with keyOrDefault "null" "" }}{{ if true }}{{ parseJSON . | toJSON }}{{ end }}{{ end }}`, "null"},
+		{`{{ keyOrDefault "x" "a" | parseInt }}`, "!<parseInt>"},
+
+		{`{{ env "TEMPLATE_TEST_NONE" | parseInt }}`, empty}, {`{{ $v := env "TEMPLATE_TEST_NONE" }}{{ loop $v }}`, empty},
+		{`{{ envOrDefault "TEMPLATE_TEST_NONE" "" | parseInt }} {{ env "TEMPLATE_TEST_NONE" | parseJSON | len }}`, "0 0"},
+	})
+	checkResults(t, Confd, []result{
+		{`{{ parseBool (getenv "TEMPLATE_TEST_NONE") }} {{ parseBool (getv "/blank" "") }}`, "false false"},
+		{`{{ $a := getv "/blank" }}{{ $b := getv "/x" "" }}{{ parseBool $a }}`, empty},
+	})
+}
+
+func TestParsersDropNothing(t *testing.T) {
+	checkResults(t, Consul, []result{
+		{`{{ printf "password=a,%s" .db.user | splitToMap "," "=" }}`, "!item 2 has no separator"},
+		{`{{ splitToMap "\n" "=" "# note\na=1\n \nb=" | toJSON }}`, `{"a":"1","b":""}`},
+		{"{{ parseJSON `[{\"a\":1,\n\"a\":2}]` }}", "!twice in one object, near its line 2"},
+		{"{{ parseJSON `{\"a\":{\"a\":\"\\\":\\\\\"},\"b:\":1}` | len }}", "2"},
+	})
+}
+
 // Each parameter of each function refuses an absent field, unless the function is listed here.
 func TestNoFunctionUsesAnAbsentField(t *testing.T) {
 	testsOrPassesOn := strings.Fields(`default coalesce ternary empty all any typeOf typeIs typeIsLike kindOf kindIs deepEqual hasKey get dig

@@ -141,7 +141,7 @@ type run struct {
 	foreign error // why the template may not read the host; nil: it may
 
 	placeholders placeholders
-	optional     optionalTexts
+	twins        template.FuncMap // of the parsers, see optionalPrefix
 	bounds
 }
 
@@ -163,7 +163,7 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	return &run{
 		ctx: ctx, t: t, root: root, visible: visible, from: from, now: now, mode: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
-		optional: optionalTexts{texts: map[string]bool{}},
+		twins: template.FuncMap{},
 	}, nil
 }
 

@@ -119,7 +119,7 @@ func TestRender(t *testing.T) {
 		{"lists", `{{ containsAll (parseJSON "[1]") (parseJSON "[1,2]") }}{{ "a,b" | split "," | contains "c" }}{{ split "," " " | len }}`, "truefalse0"},
 		{"maps", `{{ $m := mergeMap (parseJSON "{\"a\":1,\"m\":{\"x\":1}}") (parseJSON "{\"a\":2,\"m\":{\"y\":2}}") }}{{ toJSON $m }}`, `{"a":1,"m":{"x":1,"y":2}}`},
 		{"maps with override", `{{ toJSON (mergeMapWithOverride (parseJSON "{\"a\":1}") (parseJSON "{\"a\":2}")) }}`, `{"a":2}`},
-		{"pairs of a text", `{{ with splitToMap "," ":" "a:1,b:2,c" }}{{ .a }}{{ .b }}{{ len . }}{{ end }}`, "122"},
+		{"pairs of a text", `{{ with splitToMap "," ":" "a:1,b:2," }}{{ .a }}{{ .b }}{{ len . }}{{ end }}`, "122"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, err := Render(t.Context(), Template{Name: "t", Text: tc.text}, store)

@@ -45,12 +45,19 @@ func splitAll(s, sep string) ([]string, error) {
 	return strings.Split(s, sep), nil
 }
 
+// splitToMap passes over blank items, and over comments if the items are lines. Any other item without a name would be lost.
 func splitToMap(sep, assign, s string) (map[string]string, error) {
 	m := map[string]string{}
 	items, err := split(sep, s)
-	for _, item := range items {
-		if k, v, ok := strings.Cut(item, assign); ok {
+	for i, item := range items {
+		k, v, ok := strings.Cut(item, assign)
+		content := strings.TrimSpace(item)
+		isComment := strings.HasSuffix(sep, "\n") && strings.HasPrefix(content, "#")
+		switch {
+		case ok:
 			m[k] = v
+		case content != "" && !isComment:
+			return nil, &textError{text: s, reason: fmt.Sprintf("its item %d has no separator between a name and a value", i+1)}
 		}
 	}
 	return m, err

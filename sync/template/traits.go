@@ -20,13 +20,13 @@ const (
 
 	// What it does with texts.
 
-	parses     // it makes zero or null of some texts: see required
-	hasDefault // its result is optional
-	mayRequire // it has that default only with a second argument
-	needsUTF8  // it would replace other bytes
-	cuts       // it counts bytes, and may cut a character in two
-	removes    // it may be told to take a placeholder out of a text
-	looksUp    // it returns something that an argument only names or describes
+	parses       // it makes zero or null of some texts: see required
+	makesNumbers // it is a parser of numbers
+	hasDefault   // with two arguments or more, its result is optional
+	needsUTF8    // it would replace other bytes
+	cuts         // it counts bytes, and may cut a character in two
+	removes      // it may be told to take a placeholder out of a text
+	looksUp      // it returns something that an argument only names or describes
 
 	// What it does with memory. Templates collect entries in a loop, with shallow and merging functions. To measure the collection at
 	// each call would take quadratic time. It is measured when another function gets it, or when it is printed.
@@ -48,9 +48,9 @@ var traits = sync.OnceValue(func() map[string]trait {
 		quotes:    "html js urlquery quote squote cat join tostrings sortalpha",
 		encodes:   "tojson tojsonpretty tounescapedjson tounescapedjsonpretty toprettyjson torawjson totoml toyaml _toyaml",
 
-		parses:     "parsejson parseyaml json jsonarray fromjson parsebool parseint parseuint parsefloat loop",
-		hasDefault: "keyordefault getv env envordefault getenv default coalesce",
-		mayRequire: "getv",
+		parses:       "parsejson parseyaml json jsonarray fromjson parsebool parseint parseuint parsefloat loop",
+		hasDefault:   "keyordefault getv envordefault getenv default coalesce dig",
+		makesNumbers: "parseint parseuint parsefloat loop",
 		needsUTF8: `toupper tolower totitle upper lower title untitle swapcase snakecase camelcase kebabcase initials nospace quote
 			tojson tojsonpretty tounescapedjson tounescapedjsonpretty toprettyjson torawjson totoml`,
 		cuts:    "trunc substr abbrev abbrevboth wrap wrapwith",
