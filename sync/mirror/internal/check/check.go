@@ -171,9 +171,12 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	c.Timeout += time.Duration(len(view.Put)/mountsPerSecond) * time.Second
 	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
-		return r, fmt.Errorf("%w: %w", errNoNamespace, notStarted.Err)
+		return trigger.Result{}, fmt.Errorf("%w: %w", errNoNamespace, notStarted.Err)
 	}
-	return r, sandbox.Failure(r.Exit, r.Output)
+	if err := sandbox.Failure(r.Exit, r.Output); err != nil {
+		return trigger.Result{}, err
+	}
+	return r, nil
 }
 
 func namesStaged(text string) bool { return strings.Contains(text, stagedVariable) }
