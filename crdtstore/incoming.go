@@ -16,6 +16,7 @@ type Incoming struct {
 	Version record.Version
 	NoRoom  bool // the disk is too full for it, or refuses it
 	Arrived bool // the path shows this version or a later one, which a watch may have yet to report
+	Flowing bool // chunks are coming, of this value or of those that go first
 }
 
 // AnyIncoming reports whether Incoming may return something. It reads no row.
@@ -64,5 +65,6 @@ func (n *Snapshot) incoming(w missing.Large, noRoom bool) (v Incoming, ok bool, 
 	}
 	v = Incoming{Path: strings.Clone(s.Path), Version: s.Version, Arrived: shown.Compare(s.Version) >= 0}
 	v.NoRoom = noRoom && !v.Arrived && !w.Ended
+	v.Flowing = w.Flowing && !v.Arrived && !v.NoRoom
 	return v, true, nil
 }

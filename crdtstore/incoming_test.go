@@ -27,11 +27,15 @@ func TestIncomingFollowsALargeValue(t *testing.T) {
 	a.putLarge("/sites", script)
 	b.pull(a)
 	b.fetchChunks(c)
+	value.Flowing = true
 	b.expectIncoming("a hub may be fetching it", c, value)
 	n.clock.advance(4 * time.Second)
 	b.expectIncoming("the only peer lacks it", c)
 	b.expectIncoming("cut off", nil)
 	b.expectIncoming("the writer is connected", a, value)
+	n.clock.advance(time.Minute)
+	value.Flowing = false
+	b.expectIncoming("no chunk has come for a minute", a, value)
 	b.fetchChunks(a)
 	eventually(t, "both values", func() bool { return b.get(value.Path) == script && b.get("/sites") == script })
 	value.Arrived = true

@@ -36,6 +36,8 @@ type MirrorConfig struct {
 	PreserveMode bool `yaml:"preserve_mode" default:"true" flag:"with push and both: store the modes of files; if false, only private ones"`
 	// both: save an edit that loses a conflict as a separate file
 	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of an edit that loses a conflict"`
+	// push and both: publish these files while they are open for writing, for daemons that never close them
+	AlwaysOpen []string `yaml:"always_open" is:"pattern" modes:"push both" example:"['*.log']" flag:"with push and both: publish what matches <PATTERN> while it is open for writing; may be repeated"`
 	// default: the user and group that the agent runs as
 	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
 	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`

@@ -20,7 +20,7 @@ var stateAlarms = map[mirror.State]string{
 
 // faultCodes are the alarms that state.faults raises.
 var faultCodes = []string{
-	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorCutOff, alarmcode.ExpiryUnset,
+	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorUnpublished, alarmcode.MirrorCutOff, alarmcode.ExpiryUnset,
 	alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
 }
 

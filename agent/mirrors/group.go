@@ -131,7 +131,7 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	closed := mc.Closed()
 	if closed != "" { // it does not run, but has a status
 		open := *mc
-		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude = "", "", 0, nil, nil
+		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude, open.AlwaysOpen = "", "", 0, nil, nil, nil
 		mc = &open
 	}
 	store := s.o.Store.Steady()

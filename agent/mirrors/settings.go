@@ -37,6 +37,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Group:        mc.Group,
 		Include:      mc.Include,
 		Exclude:      slices.Concat(mc.Exclude, s.Exclude),
+		AlwaysOpen:   mc.AlwaysOpen,
 		Drift:        mirror.Drift(mc.Drift),
 		Swap:         mirror.Swap(mc.Swap),
 		MaxDelete:    float64(mc.MaxDelete),

@@ -155,6 +155,7 @@ func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
 // to other hosts and to support.
 func (one *Mirror) faults(status mirror.Status) map[string]string {
 	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.MirrorTooOpen: status.TooOpen, alarmcode.Services: status.Omitted}
+	faults[alarmcode.MirrorUnpublished] = status.StillOpen
 	if !one.standsIn { // else it has not read the files
 		faults[alarmcode.TriggerFiles] = one.triggerErr
 	}

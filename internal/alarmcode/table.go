@@ -354,7 +354,7 @@ var (
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
 		Means: "some files of a mirror or template are not up to date",
 		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered; some paths cannot be written;" +
-			" a published directory cannot be read; or files were edited locally, and the mirror only reports drift",
+			" a published directory cannot be read; files were edited locally, and the mirror only reports drift; or a command keeps changing a file",
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
@@ -382,6 +382,11 @@ var (
 		Detail: "Possible causes: 0.9.0 or earlier has written a file with a stored mode that is wider than `file_mode`; or a published value is " +
 			"public, and only a directory protects its file. The mirror keeps working",
 		Hint: "the message names the first file, how to close it, and how to keep it open; replace a secret that others may have read",
+	})
+	MirrorUnpublished = define(Kind{
+		Code: "mirror-unpublished", Urgency: oldFiles,
+		Means: "a changed file has been open for writing for over a minute, and other hosts keep its old content until it is closed",
+		Hint:  "let its program finish; if that never closes the file, add it to `always_open`; exclude a database, and publish a dump",
 	})
 	Services = define(Kind{
 		Code:  "services",

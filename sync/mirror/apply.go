@@ -264,6 +264,10 @@ func (a *applier) swap(p plan.Plan, files []staged) error {
 	if err != nil || len(kept) < len(files) {
 		return err
 	}
+	removals, err := a.keeper.keepRemoved(p.Removals())
+	if err != nil || len(removals) < len(p.Removals()) {
+		return err
+	}
 	return a.generations.goLive(p, files, a.onTrial(), !a.checker.inPlace())
 }
 

@@ -71,6 +71,27 @@ func (l *commandLog) ranAround(at time.Time) bool {
 	return within(l.ranAt, l.ranFor)
 }
 
+// runAt returns when the run of the trial or of a trigger began that was under way at a time; zero: none was. It knows only the
+// present and the last run of each.
+func (l *commandLog) runAt(at time.Time) time.Time {
+	const tick = 10 * time.Millisecond // the clock of file systems lags by so much
+	within := func(began, ended time.Time) bool { return at.After(began.Add(-tick)) && !at.After(ended) }
+	for _, t := range l.triggers.Status() {
+		ended := t.LastRun.Add(t.LastTook)
+		isRunning := ended.Before(t.Began)
+		switch {
+		case isRunning && within(t.Began, time.Now()), !isRunning && within(t.Began, ended):
+			return t.Began
+		case within(t.LastRun, ended):
+			return t.LastRun
+		}
+	}
+	if within(l.ranAt, l.ranAt.Add(l.ranFor)) {
+		return l.ranAt
+	}
+	return time.Time{}
+}
+
 // commands starts the check, the trial and the probe.
 type commands struct {
 	site

@@ -90,9 +90,10 @@
 //	renewals     keeps renewals from starting a pass                     renewal.go
 //	arrivals     changes of the source that no pass has taken            arrivals.go, inbox.go
 //	ledger       records outcomes, and notifies the triggers             ledger.go, drift.go
+//	loopGuard    files that a command keeps changing                     drift_loop.go
 //	fetcher      reads from the source                                   fetch.go
 //	settler      local changes that are not complete yet                 push_quiet.go
-//	truncations  emptied files that are still open                       push_truncated.go
+//	openFiles    files that wait until their program closes them         push_open.go
 //	mountGuard   file systems that come and go below the root            mounts.go
 //	rescuer      saves edits that have lost a conflict                   conflicts_save.go
 //	conflicts    finds such edits, and has the agent report them         conflicts.go
@@ -107,7 +108,7 @@
 //	checker      has the check judge a change                            checker*.go
 //	widerFiles   files of earlier releases that exceed file_mode         earlier_modes.go
 //	editGuard    decides which local edits stay                          edits.go
-//	keeper       saves the files of others before they are replaced      replaced.go
+//	keeper       saves files of others and edits before they go          replaced.go, replaced_edits.go
 //	staleWriters replaced files that are open; it outlasts the session   place_writers.go
 //	placer       stages, places and removes files and directories        place*.go, remove.go
 //	pruner       decides which emptied subdirectories stay               remove_dirs.go

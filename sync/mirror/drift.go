@@ -9,8 +9,8 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// A mirror that pulls replaces local edits, and keeps no copy. So it logs their paths. If its own command made the edit, as postmap does
-// with an imported virtual.db, each repair runs that command again. The status names such a file.
+// A mirror that pulls undoes local edits, and logs their paths. The status names a file that some program keeps editing. For the edits of
+// the mirror's own commands, see drift_loop.go.
 
 const (
 	manyRewrites  = 3                // undone edits of one file that make a series
@@ -73,6 +73,7 @@ func (l *ledger) noteUndone(items []plan.Item) {
 		if _, failed := l.todo.failure(i.Path); failed || edit == "" {
 			continue
 		}
+		l.loops.undone(i.Path)
 		edits++
 		if edits <= maxDriftLines {
 			l.o.Log.Warn("a local edit was undone", "dir", l.o.Dir, "path", i.Path, "edit", edit)
@@ -93,7 +94,8 @@ func (l *ledger) rewriteNotes() (notes []string) {
 		advice = "let the command write another file"
 	}
 	for _, path := range l.rewrites.frequent(time.Now()) {
-		if _, own := l.j.Base(path); own && len(notes) < maxProblems {
+		_, drifted := l.todo.found().drifted[path]
+		if _, own := l.j.Base(path); own && !drifted && len(notes) < maxProblems {
 			notes = append(notes, fmt.Sprintf("%s keeps being rewritten on this host, and the mirror undoes that each time: if a command builds it, %s",
 				path, advice))
 		}

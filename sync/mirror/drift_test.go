@@ -3,6 +3,7 @@ package mirror
 import (
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -37,16 +38,47 @@ func TestUndoneEditIsLogged(t *testing.T) {
 	}
 }
 
-func TestFileThatACommandKeepsRewritingIsNamed(t *testing.T) {
+func TestFileThatACommandKeepsChangingIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"cp map map.db", "chmod 600 map.db", "rm -f map.db"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			runs := filepath.Join(t.TempDir(), "runs")
+			b.src.write(put("/p/map", "2"), put("/p/map.db", "1"))
+			b.opt.Trial = shell("cd '" + b.dir + "' && " + command + " && echo >> '" + runs + "'")
+			b.opt.Recheck = 200 * time.Millisecond
+			for _, when := range []string{"at first", "after a restart"} {
+				m := b.mirror()
+				stop := b.start(m)
+				eventually(t, "the alarm "+when, func() bool { return strings.Contains(m.Status().LastError, "/p/map.db: "+whyLoop) })
+				stop()
+				if lines, _ := os.ReadFile(runs); len(lines) != maxRounds+1 {
+					t.Fatalf("%s, the command has run %d times", when, len(lines))
+				}
+			}
+			b.opt.Trial = []string{"true"}
+			b.write("map.db", "by hand")
+			b.mustOnce()
+			b.expect(map[string]string{"map": "2", "map.db": "1"})
+		})
+	}
+}
+
+func TestRepeatedEditsBetweenCommandsAreUndone(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	b.src.write(put("/p/map", "2"), put("/p/map.db", "1"))
-	b.opt.Trial = []string{"cp", b.path("map"), b.path("map.db")}
-	m := b.run()
-	eventually(t, "the status names the file", func() bool {
-		notes := m.Status().Notes
-		return len(notes) == 1 && strings.HasPrefix(notes[0], "map.db ") && strings.Contains(notes[0], "exclude")
-	})
+	b.src.write(put("/p/a", "1"))
+	b.opt.Trial = []string{"true"}
+	m := b.mirror()
+	for range 2 * maxRounds {
+		must(t, m.Once(t.Context()))
+		b.expect(map[string]string{"a": "1"})
+		eventually(t, "an edit after the command", func() bool { // the clock of the file system lags
+			b.write("a", "edited")
+			return b.modTime("a").After(m.commands.ranAt.Add(m.commands.ranFor))
+		})
+	}
 }
 
 func TestSeriesOfRewritesBeginsAndEnds(t *testing.T) {

@@ -264,7 +264,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 
 // openFilesChanged reports whether a pass has to look at open files. No event says that one has rested, or that an old one is closed.
 func (s *session) openFilesChanged() bool {
-	return s.settler.mayHaveRested() || s.truncations.changed() || s.writers.dropEnded()
+	return s.settler.mayHaveRested() || s.openFiles.needPass() || s.writers.dropEnded()
 }
 
 // watchEnded returns the error of the session for one that was received from its watch.

@@ -126,16 +126,15 @@ func TestLostJournalClosesNoValue(t *testing.T) {
 	b.expectStored("at the first run", map[string]uint16{"same": 0, "other": 0o600})
 }
 
-func TestLiveDatabaseIsNoted(t *testing.T) {
+func TestOpenDatabaseIsNotPublished(t *testing.T) {
 	t.Parallel()
-	for exclude, noted := range map[string]bool{"other": true, "*-wal": true, "shop.db*": false} {
-		b := pushBench(t, ModeBoth)
-		b.opt.Exclude = []string{exclude}
-		for _, name := range []string{"closed.db", "lone-wal", "shop.db", "shop.db-wal"} {
-			b.write(name, "x")
-		}
-		if notes := b.notesOfPush(); strings.HasPrefix(notes, "shop.db ") != noted || (notes != "") != noted {
-			t.Errorf("exclude %s: %q", exclude, notes)
-		}
-	}
+	b := pushBench(t, ModeBoth)
+	b.write("closed.db", "x")
+	b.keepOpen("shop.db", os.O_RDWR|os.O_CREATE)
+	b.keepOpen("shop.db-wal", os.O_RDWR|os.O_CREATE)
+	m := b.twoWay()
+	b.start(m)
+	awaitNote(t, m, "closed: shop.db, shop.db-wal")
+	b.awaitValue("closed.db", "x")
+	b.expectSource(map[string]string{"closed.db": "x"})
 }

@@ -28,11 +28,14 @@ type Incoming struct {
 	Version record.Version
 	NoRoom  bool // the source does not fetch it until it has more room
 	Arrived bool // the source shows this version now
+	Flowing bool // the source's downloads make progress
 }
 
 const (
-	// maxFetchDelay is how long a change waits in a row for values that are being fetched. It is well below the default of --wait.
+	// maxFetchDelay is how long a change waits for values none of which is Flowing. It is well below the default of --wait.
 	maxFetchDelay = 5 * time.Second
+	// maxAwaited is for how many versions of one path a change waits. A file may be replaced faster than it can be fetched.
+	maxAwaited = 2
 	// incomingAgain is how often a mirror asks about the values that it waits for. Only their arrival is an event.
 	incomingAgain = time.Second
 )
@@ -42,9 +45,30 @@ const whyNoRoom = "the change waits for a large file, and the disk of data_dir h
 
 // fetchWait is the part of a delay that outlasts a session.
 type fetchWait struct {
-	since   time.Time               // when a change began to wait; zero: none waits
-	overdue map[record.Version]bool // values that have had their time, and delay no further change
+	began   time.Time                   // when a change began to wait; zero: none waits
+	flowed  time.Time                   // when it last saw progress, or else began
+	awaited map[string][]record.Version // since it began, by path
+	overdue map[record.Version]bool     // values that have had their time, and delay no further change
 }
+
+// end ends the wait of a change.
+func (w *fetchWait) end() { *w = fetchWait{overdue: w.overdue} }
+
+// admits reports whether the change waits for a version, as far as earlier ones of its path go.
+func (w *fetchWait) admits(v Incoming) bool {
+	earlier := w.awaited[v.Path]
+	if w.began.IsZero() || slices.Contains(earlier, v.Version) {
+		return true
+	}
+	if len(earlier) == maxAwaited {
+		return false
+	}
+	w.awaited[v.Path] = append(earlier, v.Version)
+	return true
+}
+
+// isLong reports whether a change has waited for longer than a start of the mirror's service should.
+func (w *fetchWait) isLong() bool { return !w.began.IsZero() && time.Since(w.began) >= maxFetchDelay }
 
 // delayer finds the large values that the next plan has to wait for.
 type delayer struct {
@@ -57,6 +81,7 @@ type delayer struct {
 
 	mustAsk bool // something may be on its way; an ordinary change costs no question
 	awaited awaited
+	wasLong bool // see fetchWait.isLong, as of the last pass
 }
 
 // awaited is what a plan waits for. The zero value is nothing.
@@ -90,7 +115,7 @@ func (d *delayer) beforePlan(ctx context.Context) (err error) {
 	if d.waves() && d.stepper.Fills() {
 		return errStartAgain // a first fill waits for no turn, so it has to ask again what the others run
 	}
-	d.wait.since = time.Time{}
+	d.wait.end()
 	d.arrivals.changing() // the delay may have ended without a change of the source
 	d.o.Triggers.Changing(ctx)
 	return nil
@@ -107,7 +132,12 @@ func (d *delayer) find(ctx context.Context) (awaited, error) {
 	values = slices.DeleteFunc(values, func(v Incoming) bool { return !d.lacks(v) })
 	slices.SortStableFunc(values, func(a, b Incoming) int { return strings.Compare(a.Path, b.Path) })
 	d.mustAsk = len(values) > 0
-	timeIsUp := !d.wait.since.IsZero() && time.Since(d.wait.since) >= maxFetchDelay
+	for _, v := range values {
+		if !v.NoRoom && !d.wait.overdue[v.Version] && d.wait.admits(v) && v.Flowing {
+			d.wait.flowed = time.Now()
+		}
+	}
+	timeIsUp := !d.wait.began.IsZero() && time.Since(d.wait.flowed) >= maxFetchDelay
 	overdue := map[record.Version]bool{}
 	var noRoom, fetched []Incoming
 	for _, v := range values {
@@ -115,7 +145,7 @@ func (d *delayer) find(ctx context.Context) (awaited, error) {
 		case d.releases.has(d.state, v.Version):
 		case v.NoRoom:
 			noRoom = append(noRoom, v)
-		case timeIsUp, d.wait.overdue[v.Version]:
+		case timeIsUp, d.wait.overdue[v.Version], !v.Arrived && !d.wait.admits(v):
 			overdue[v.Version] = true
 		default:
 			fetched = append(fetched, v)
@@ -151,10 +181,11 @@ func (d *delayer) afterPass() {
 		return
 	}
 	if d.delay() != step.BriefDelay {
-		d.wait.since = time.Time{}
-	} else if d.wait.since.IsZero() {
-		d.wait.since = time.Now()
+		d.wait.end()
+	} else if d.wait.began.IsZero() {
+		d.wait.began, d.wait.flowed, d.wait.awaited = time.Now(), time.Now(), map[string][]record.Version{}
 	}
+	d.wasLong = d.wait.isLong()
 	if d.delay() == step.LongDelay {
 		d.releases.offer(d.awaited.values, d.stepper.Standing().Delayed)
 	} else {
@@ -166,7 +197,7 @@ func (d *delayer) afterPass() {
 func (d *delayer) nextLook() <-chan time.Time {
 	switch d.delay() {
 	case step.BriefDelay:
-		return time.After(min(incomingAgain, maxFetchDelay-time.Since(d.wait.since)))
+		return time.After(min(incomingAgain, maxFetchDelay-time.Since(d.wait.flowed)))
 	case step.LongDelay:
 		return time.After(incomingAgain)
 	}
@@ -176,7 +207,7 @@ func (d *delayer) nextLook() <-chan time.Time {
 // isUnchanged reports whether another pass would wait for the same values. That pass meets any error again.
 func (d *delayer) isUnchanged(ctx context.Context) bool {
 	now, err := d.find(ctx)
-	return err == nil && slices.Equal(now.values, d.awaited.values)
+	return err == nil && slices.Equal(now.values, d.awaited.values) && d.wasLong == d.wait.isLong()
 }
 
 // describe says what a delayed change waits for.

@@ -142,6 +142,40 @@ func TestFetchesDelayFiveSecondsInARowAndOnce(t *testing.T) {
 	})
 }
 
+func TestChangeWaitsWhileTheDownloadMakesProgress(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		b.deploy(Incoming{Flowing: true})
+		b.after(2*time.Minute, "syncing 1.js=x page=1")
+		if !b.m.Filled() {
+			b.t.Error("the start of a service would time out")
+		}
+		b.source.expect(Incoming{Path: "/p/2.js", Version: record.Version{HLC: 1}})
+		b.after(2*time.Second, "syncing 1.js=x page=1")
+		b.after(4*time.Second, "ok page=2")
+	})
+}
+
+func TestFileThatIsReplacedFasterThanItIsFetchedStopsNoChange(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		b.deploy(Incoming{Flowing: true})
+		b.after(time.Minute, "syncing 1.js=x page=1")
+		b.source.expect(Incoming{Path: "/p/2.js", Version: record.Version{HLC: 2}, Flowing: true})
+		b.after(time.Minute, "syncing 1.js=x page=1")
+		b.source.expect(Incoming{Path: "/p/2.js", Version: record.Version{HLC: 3}, Flowing: true})
+		b.after(2*time.Second, "ok page=2")
+	})
+}
+
+func TestNewValueWithATTLWaitsForNoLargeFile(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		b.deploy(Incoming{Flowing: true})
+		token := put("/p/token", "t")
+		token.expires = time.Now().Add(time.Hour)
+		b.src.write(token)
+		b.after(10*time.Second, "syncing 1.js=x page=1 token=t")
+	})
+}
+
 func TestOrdinaryChangeAsksNothingAndExcludedFileDelaysNothing(t *testing.T) {
 	onEachKindOfMirror(t, func(b *deployBench) {
 		asked := b.source.asked

@@ -16,6 +16,7 @@ import (
 type ledger struct {
 	site
 	rewrites rewrites
+	loops    *loopGuard
 
 	madePrivate map[string]formerMode // by path; nil: not loaded yet
 

@@ -1,10 +1,14 @@
 package mirror
 
 import (
+	"errors"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
 
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
@@ -70,4 +74,32 @@ func (d StateDir) eachEnded(fn func(*journal.Journal, savepoint.Root, rootdir.Ma
 		}
 		return fn(j, root, marker)
 	})
+}
+
+// RemoveExpiring removes the files with a TTL of a mirror that has stopped for good, since nothing would remove them at their expiry.
+// Edited files stay. The arguments are those of EndClaim, which has to come afterwards. It returns how many files are gone.
+func RemoveExpiring(stateDir, source, target string) (removed int, err error) {
+	journalPath := statedir.JournalPath(stateDir, filepath.Clean(target))
+	j, err := journal.Peek(fsys.OS{}, journalPath)
+	if err != nil {
+		return 0, err
+	}
+	head := j.Summary().Header
+	root := savepoint.Root{Dir: head.Dir, File: statedir.FileOf(journalPath, head.Dir, filepath.Base(target))}
+	var expiring []string
+	j.EachBase(func(path string, b plan.Base) {
+		if !b.Expires.IsZero() && record.Covers(source, record.Join(head.Prefix, path)) {
+			expiring = append(expiring, path)
+		}
+	})
+	if len(expiring) == 0 || rootdir.MarkerAt(root.Dir, root.File).ID != head.ID {
+		return 0, nil
+	}
+	j, err = journal.Open(fsys.OS{}, journalPath, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return 0, err
+	}
+	before := j.FileCount()
+	err = endUnedited(j, root, expiring, removeLeftover)
+	return before - j.FileCount(), errors.Join(err, j.Close())
 }

@@ -46,7 +46,7 @@ func (s *session) takeLocal() {
 	look := func(p string) {
 		s.todo.mark(p)
 		s.settler.touched(p)
-		s.truncations.touched(p)
+		s.openFiles.touched(p)
 		delete(s.special, p)
 	}
 	for p := range c.Paths {

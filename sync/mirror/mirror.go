@@ -50,6 +50,7 @@ type Mirror struct {
 	o           Options
 	lookUp      func(owner, group string) (ids, error)
 	filter      *filter.Filter
+	alwaysOpen  *filter.Filter // nil: Options.AlwaysOpen is empty
 	journalPath string
 	settle      time.Duration                                                                           // how long a local change must have been left alone
 	grace       time.Duration                                                                           // how long a generation stays after another one has replaced it
@@ -80,6 +81,7 @@ type runState struct {
 	verified map[string]plan.Fingerprint
 	feedback feedbacks
 	rewrites rewrites
+	loops    map[string]loop        // by path
 	tooLarge map[string]refusedFile // by path
 	series   series
 	fetches  fetchWait
@@ -123,9 +125,10 @@ type Status struct {
 	Failure     error     // behind LastError; it counts only in StateFailing
 	LastOutput  string    // of the check or trial that refused a change, up to an hour ago; the last 1,000 bytes
 	Problems    []Problem // at most 20, in order of the paths
-	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
+	Replaced    string    // where replaced files of others and local edits were last kept; empty: nowhere
 	Unchecked   string    // why an earlier release has put the present files in place without their check; empty: it has not
 	TooOpen     string    // which files or values more users can read than the settings or directories allow, and the remedies; it is among Notes
+	StillOpen   string    // which files have long been unpublished because they are open for writing; it is among Notes
 	Omitted     string    // why the command has left out a part of its work, although it succeeded; only a caller can know and set that
 	Stopped     []string  // the paths of the values with a TTL that this mirror has refused or holds back, sorted; nobody changes it
 	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits

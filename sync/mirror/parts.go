@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"time"
+
 	"syncagent/internal/filter"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/desired"
@@ -74,7 +76,11 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.renewals = newRenewals()
 	s.arrivals = &arrivals{site: at, renewals: s.renewals}
 	s.owner = newOwnership(o, m.lookUp, &m.ids)
-	s.ledger = &ledger{site: at, rewrites: m.rewrites}
+	s.loops = &loopGuard{site: at, runAt: func(time.Time) time.Time { return time.Time{} }, files: map[string]loop{}}
+	if use != forPreview {
+		s.loops.runAt, s.loops.files = m.commands.runAt, m.loops
+	}
+	s.ledger = &ledger{site: at, rewrites: m.rewrites, loops: s.loops}
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{journalPath: m.journalPath, site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
@@ -83,7 +89,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog, lockCheck: s.lockCheck}
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
-		s.truncations = &truncations{site: at, settler: s.settler, fetcher: s.fetcher, saves: use != forPreview}
+		s.openFiles = &openFiles{site: at, settler: s.settler, fetcher: s.fetcher, alwaysOpen: m.alwaysOpen, saves: use != forPreview}
 		s.hazards = newHazards(at)
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
@@ -108,6 +114,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.widerFiles = &widerFiles{site: at, board: m.board, found: layout.Set{}}
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
+	s.keeper.edits = editCopies{site: at, board: m.board}
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings, staging: &staging{}}
 	if use != forPreview {
 		s.placer.staging = &m.staging

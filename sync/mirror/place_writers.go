@@ -14,7 +14,7 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// A program that has a file open keeps writing to the old one after the mirror has replaced or removed it, and those writes are lost.
+// A program that has a file open keeps writing to the old one after the mirror has replaced or removed it, and no host gets those writes.
 // An incoming change must not wait for that program, which may be a daemon that needs the change. So in ModeBoth the mirror names the
 // file. It keeps the old file open for reading, and so can ask the kernel when the last writer is gone.
 
@@ -158,6 +158,6 @@ func (w *staleWriters) notes() []string {
 		return nil
 	}
 	paths := slices.Compact(slices.Sorted(maps.Values(w.saved)))
-	return []string{fmt.Sprintf("a program still has a replaced or removed file open, and what it writes there is lost: %s; restart the program",
+	return []string{fmt.Sprintf("a program still has a replaced or removed file open, and what it writes there is not published: %s; restart the program",
 		nameSome(paths))}
 }

@@ -116,9 +116,10 @@ func TestFileThatWasEmptiedAndClosedIsPublished(t *testing.T) {
 	})
 }
 
-func TestOpenFilesArePublishedWhenTheyRest(t *testing.T) {
+func TestFilesThatAreAlwaysOpenArePublishedWhenTheyRest(t *testing.T) {
 	testslow.Mark(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
+		b.opt.AlwaysOpen = []string{"list", "n*"}
 		b.opt.Recheck = time.Second
 		b.run()
 		_, err := b.keepOpen("list", os.O_WRONLY|os.O_TRUNC).WriteString("first line")

@@ -10,6 +10,7 @@ import (
 
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/plan"
 )
 
 // A publishing mirror names what it holds back, leaves out, or takes from a program.
@@ -37,12 +38,13 @@ func awaitNoNote(t *testing.T, m *Mirror) {
 
 func TestEmptiedOpenFileWaitsUntilItIsClosed(t *testing.T) {
 	inPublishingModes(t, func(t *testing.T, b *bench) {
+		b.opt.AlwaysOpen = []string{"list"}
 		f := b.keepOpen("list", os.O_WRONLY|os.O_TRUNC)
 		if got := steps(t, b.twoWay()); got != "skip /p/list" {
 			t.Errorf("the preview: %s", got)
 		}
 		err := b.twoWay().Once(t.Context())
-		if !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "/p/list: "+whyTruncated) {
+		if !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "/p/list: "+whyOpen) {
 			t.Errorf("a single run: %v", err)
 		}
 		m := b.twoWay()
@@ -57,10 +59,44 @@ func TestEmptiedOpenFileWaitsUntilItIsClosed(t *testing.T) {
 	})
 }
 
+func TestOpenFileIsNotPublishedUntilItIsClosed(t *testing.T) {
+	inPublishingModes(t, func(t *testing.T, b *bench) {
+		b.opt.AlwaysOpen = []string{"*.log"}
+		upload, log := b.keepOpen("list", os.O_WRONLY|os.O_TRUNC), b.keepOpen("a.log", os.O_WRONLY|os.O_CREATE)
+		for _, f := range []*os.File{upload, log} {
+			_, err := f.WriteString("half")
+			must(t, err)
+		}
+		b.write("other", "2")
+		if err := b.twoWay().Once(t.Context()); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "/p/list: "+whyOpen) {
+			t.Errorf("a single run: %v", err)
+		}
+		m := b.twoWay()
+		b.start(m)
+		awaitNote(t, m, "until it is closed: list")
+		b.awaitValue("other", "2")
+		b.expectSource(map[string]string{"list": "old", "other": "2", "a.log": "half"})
+		_, err := upload.WriteString(" and the rest")
+		must(t, err, upload.Close())
+		b.awaitValue("list", "half and the rest")
+		awaitNoNote(t, m)
+	})
+}
+
+func TestLongWaitForAnOpenFileRaisesAnAlarm(t *testing.T) {
+	t.Parallel()
+	for waited, alarm := range map[time.Duration]bool{longOpen / 2: false, longOpen: true} {
+		f := &openFiles{held: map[string]openFile{"list": {time.Now().Add(-waited), plan.Fingerprint{Size: 1}}}}
+		if f.needPass() != alarm || strings.Contains(f.alarm(), "list") != alarm || f.needPass() {
+			t.Errorf("after %v: %q", waited, f.alarm())
+		}
+	}
+}
+
 func TestEmptiedOpenFileIsNamedWithoutThePeriodicCheck(t *testing.T) {
 	testslow.Mark(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
-		b.opt.Recheck = time.Hour
+		b.opt.Recheck, b.opt.AlwaysOpen = time.Hour, []string{"list"}
 		m := b.run()
 		awaitNoNote(t, m)
 		f := b.keepOpen("list", os.O_WRONLY|os.O_TRUNC)
@@ -115,10 +151,10 @@ func TestEmptiedFileOfAnotherUserWaitsAcrossARestart(t *testing.T) {
 	m, stop := start()
 	awaitNoNote(t, m)
 	f := b.keepOpen("list", os.O_WRONLY|os.O_TRUNC)
-	eventually(t, "the file is remembered", func() bool { return len(recall[int64](m.state(), truncatedFile)) == 1 })
+	eventually(t, "the file is remembered", func() bool { return len(recall[int64](m.state(), watchedFile)) == 1 })
 	stop()
 	m, _ = start()
-	awaitNote(t, m, "emptied", "list", "touch it")
+	awaitNote(t, m, "until it is closed", "list", "touch it")
 	b.expectSource(map[string]string{"list": "old", "other": "1"})
 	must(t, f.Close())
 	b.awaitValue("list", "")

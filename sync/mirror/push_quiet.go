@@ -17,7 +17,7 @@ import (
 const (
 	// settleTime is how long a local change must have been left alone before it is put.
 	settleTime = 200 * time.Millisecond
-	// maxOpen is how long a file waits that is open and written now and then, such as a log.
+	// maxOpen is how long a file of Options.AlwaysOpen waits that is written now and then, such as a log.
 	maxOpen = 10 * time.Minute
 )
 

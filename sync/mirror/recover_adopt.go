@@ -36,8 +36,11 @@ func (s *session) begin(first bool) error {
 // adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
 func (s *session) adoptFiles(n *journal.Record, first bool) error {
 	lost := s.dir.root.HadMarker
-	if !lost && (!first || s.o.Mode != ModeBoth) {
+	if !lost && !first {
 		return nil
+	}
+	if !lost && s.o.Mode == ModePull {
+		return s.adoptFormer(n)
 	}
 	if s.o.Mode == ModePush { // there, the directory decides
 		return nil

@@ -137,9 +137,9 @@ func TestRemovalOfTheLastFilesIsHeld(t *testing.T) {
 		if got := len(b.seen()); got != 2 {
 			t.Errorf("%s: %d files are left", swap, got)
 		}
-		b.src.write(put("/p/new", "3"))
-		eventually(t, "the others go when there is a new one", func() bool { s := m.Status(); return s.State == StateOK && s.Files == 1 })
-		b.src.write(del("/p/new"))
+		b.src.write(put("/p/new", "3"), put("/p/new2", "4"))
+		eventually(t, "the others go when there are new ones", func() bool { return m.Status().State == StateOK && b.seen()["crt"] == "" })
+		b.src.write(del("/p/new"), del("/p/new2"))
 		eventually(t, "held again", func() bool { return m.Status().State == StateHeld })
 		m.Confirm()
 		eventually(t, "confirmed", func() bool { s := m.Status(); return s.State == StateOK && s.Files == 0 })

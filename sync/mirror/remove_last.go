@@ -3,16 +3,18 @@ package mirror
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// The removal of the last files is held, and at first a new file carries it out, because scripts delete a prefix and fill it again.
+// The removal of the last files is held, unless a directory has only one, and at first a new file carries it out, because scripts delete a prefix and fill it again.
 // After refillTime the deletes are more likely a mistake, which the renewal of one file must not complete. The journal then holds each
 // removal, as it does when they are too many.
 
@@ -20,6 +22,8 @@ const (
 	refillTime = time.Minute
 	// emptiedFile has a youngHold. It is no part of the journal, because earlier releases refuse a journal with an unknown field.
 	emptiedFile = ".emptied"
+	// onlyHeldFile has lastFiles.only. It is missing beside the journal of 0.9.0, which held the removal of every only file.
+	onlyHeldFile = ".only"
 )
 
 // youngHold is a hold that a new file still ends. The zero value is none.
@@ -36,6 +40,9 @@ type lastFiles struct {
 
 	loaded bool
 	hold   youngHold
+
+	only      string  // see describeOnly: the only file, if its removal has been held; it stays so
+	savedOnly *string // in onlyHeldFile; nil: that is missing
 }
 
 // beforePlan has the journal take over a hold whose time is up.
@@ -69,7 +76,60 @@ func (l *lastFiles) load() {
 			l.hold = youngHold{}
 		}
 	}
+	if !l.loaded {
+		l.loadOnly()
+	}
 	l.loaded = true
+}
+
+func (l *lastFiles) loadOnly() {
+	text, err := l.state.ReadFile(onlyHeldFile)
+	if err == nil {
+		l.only, l.savedOnly = string(text), new(string(text))
+	} else {
+		l.only = l.describeOnly()
+	}
+}
+
+// describeOnly returns the path and version of the mirror's file, if it has only one and the source lacks that.
+func (l *lastFiles) describeOnly() string {
+	if l.j.FileCount() != 1 {
+		return ""
+	}
+	return l.describe(filesOf(l.j)[0])
+}
+
+func (l *lastFiles) describe(path string) string {
+	b, based := l.j.Base(path)
+	if !based || l.desired.Has(path) {
+		return ""
+	}
+	return b.Version.String() + " " + path
+}
+
+// isSingle reports whether the mirror is that of one value or template, in either form; see Single.
+func (l *lastFiles) isSingle() bool { return l.o.File != "" || filter.OnlyName(l.o.Include) != "" }
+
+// holdsOnlyFile returns plan.Rules.HoldsOnlyFile.
+func (l *lastFiles) holdsOnlyFile() bool {
+	return l.isSingle() || len(l.hold.Files) > 0 || (l.only != "" && l.only == l.describeOnly())
+}
+
+// noteOnly records the hold of a last file whose companions are gone, and forgets one that is over.
+func (l *lastFiles) noteOnly(emptied []plan.Item) error {
+	if l.isSingle() || l.o.Mode == ModePush {
+		return nil
+	}
+	if len(emptied) == 1 {
+		l.only = l.describe(emptied[0].Path)
+	} else if l.only != l.describeOnly() {
+		l.only = ""
+	}
+	if l.savedOnly != nil && *l.savedOnly == l.only {
+		return nil
+	}
+	l.savedOnly = new(l.only)
+	return l.state.WriteFile(onlyHeldFile, []byte(l.only))
 }
 
 // refilledInTime reports whether a value was written in time, but has not become a file: it is large, or the mirror did not run.
@@ -110,7 +170,7 @@ func (l *lastFiles) note(emptied []plan.Item) {
 		l.hold = youngHold{}
 		err = l.state.RemoveFile(emptiedFile)
 	}
-	if err != nil {
+	if err := errors.Join(err, l.noteOnly(emptied)); err != nil {
 		l.o.Log.Warn("cannot record since when the removal of the last files is held", "dir", l.o.Dir, "error", err)
 	}
 }

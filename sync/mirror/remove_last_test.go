@@ -51,14 +51,32 @@ func TestLastFilesGoWithALargeFileThatIsSlow(t *testing.T) {
 	})
 }
 
-func TestLastFileIsReplacedAtAnyTime(t *testing.T) {
+func TestOnlyFileOfADirectoryGoes(t *testing.T) {
 	onEachKindOfMirror(t, func(b *deployBench) {
 		b.src.write(del("/p/1.js"))
 		b.after(0, "ok page=1")
+		b.stop()
 		b.src.write(del("/p/page"))
-		b.after(5*time.Minute, "held page=1")
+		b.restart()
+		b.after(0, "ok")
+	})
+}
+
+func TestOnlyFileStaysHeldAfterAnUpgradeUntilItIsReplaced(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		b.src.write(del("/p/1.js"))
+		b.after(0, "ok page=1")
+		b.stop()
+		b.src.write(del("/p/page"))
+		must(b.t, b.m.state().RemoveFile(onlyHeldFile))
+		for range 2 {
+			b.restart()
+			b.after(5*time.Minute, "held page=1")
+		}
 		b.src.write(put("/p/new", "2"))
 		b.after(0, "ok new=2")
+		b.src.write(del("/p/new"))
+		b.after(0, "ok")
 	})
 }
 

@@ -27,6 +27,7 @@ type keeper struct {
 	fetcher   *fetcher
 	board     *board
 	displaced displaced.Files
+	edits     editCopies
 
 	// These are empty between passes.
 	name  string // name beside the journal; empty: none is made yet
@@ -42,12 +43,15 @@ type savedFile struct {
 	by     record.Version // that is to replace it; zero: it is to be removed
 }
 
-// keep keeps the files of others that are about to be replaced. It returns the staged files that may replace them.
+// keep keeps the files of others, the edits and the open files that are about to be replaced. It returns the staged files that may replace them.
 func (k *keeper) keep(files []staged) (rest []staged, err error) {
 	kept := tree.Of(nil)
 	defer kept.Close()
 	for _, f := range files {
 		err := k.keepForeign(f, kept)
+		if err == nil && f.temp != "" && f.item.HasBase && !k.saved[f.item.Path] {
+			err = k.edits.keep(f.item.Path, &f.base)
+		}
 		if err == nil {
 			rest = append(rest, f)
 			continue
@@ -55,12 +59,12 @@ func (k *keeper) keep(files []staged) (rest []staged, err error) {
 		if general := k.todo.fail(f.item.Path, notKept(err)); general != nil {
 			return nil, errors.Join(general, k.dir.discard(files))
 		}
-		k.o.Log.Warn("a file of others is not replaced", "dir", k.o.Dir, "path", f.item.Path, "error", err)
+		k.o.Log.Warn("a file that cannot be kept is not replaced", "dir", k.o.Dir, "path", f.item.Path, "error", err)
 		if err := k.dir.discard([]staged{f}); err != nil {
 			return nil, err
 		}
 	}
-	if err := kept.Sync(); err != nil {
+	if err := errors.Join(kept.Sync(), k.edits.sync()); err != nil {
 		return nil, errors.Join(fmt.Errorf("keep replaced files: %w", err), k.dir.discard(rest))
 	}
 	return rest, nil
@@ -93,14 +97,20 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 	return k.save(from, kept, savedFile{path: i.Path, item: f.item.Path, by: f.base.Version})
 }
 
-// keepRemoved keeps those of the files to be removed that were there before the mirror. It returns the items that may go.
+// keepRemoved keeps those of the files to be removed that were there before the mirror, are edited or are open. It returns the items that may go.
 func (k *keeper) keepRemoved(items []plan.Item) (rest []plan.Item, err error) {
 	kept := tree.Of(nil)
 	defer kept.Close()
 	for _, i := range items {
 		var err error
-		if i.WasThere() && !k.saved[i.Path] {
+		switch {
+		case k.saved[i.Path]:
+		case i.WasThere() && !i.Former:
 			err = k.save(k.dir.files(), kept, savedFile{path: i.Path, item: i.Path})
+		case !i.Expired && !i.Revoked:
+			err = k.edits.keep(i.Path, nil)
+		case i.Edited():
+			k.edits.keepIfAble(i.Path, nil) // the value must go on time
 		}
 		if err == nil {
 			rest = append(rest, i)
@@ -108,7 +118,7 @@ func (k *keeper) keepRemoved(items []plan.Item) (rest []plan.Item, err error) {
 			return nil, general
 		}
 	}
-	return rest, kept.Sync()
+	return rest, errors.Join(kept.Sync(), k.edits.sync())
 }
 
 // keepAside keeps the edit of a path that has only a temporary name; see tree.ErrEditAside. It gets a directory of its own, as the
@@ -165,6 +175,7 @@ func (k *keeper) openDir() (fsys.Dir, error) {
 // conclude says in the status where a pass has kept files, if it has. After a complete pass it first drops the copies of files that are still in place:
 // a change that fails again and again must not fill the disk with them.
 func (k *keeper) conclude(complete bool) {
+	k.edits.conclude()
 	dir, files := k.name, k.files
 	k.name, k.files = "", nil
 	clear(k.saved)

@@ -63,8 +63,11 @@ func TestReplacedFilesOfOthersAreKeptOnce(t *testing.T) {
 			if err := m.Once(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if got, _ := readTree(kept); !maps.Equal(got, want) || m.Status().Replaced != kept {
-				t.Errorf("later %s are kept, in %s", show(got), m.Status().Replaced)
+			if got, _ := readTree(kept); !maps.Equal(got, want) {
+				t.Errorf("later %s are kept", show(got))
+			}
+			if got, _ := readTree(m.Status().Replaced); !maps.Equal(got, map[string]string{"same": "edited"}) {
+				t.Errorf("the status leads to %s", show(got))
 			}
 		})
 	}

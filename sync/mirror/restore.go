@@ -111,6 +111,11 @@ func (rs *restorer) takeBack(trial []journal.Undo) error {
 // undo rolls a change back and ends its trial.
 func (rs *restorer) undo(trial []journal.Undo) (err error) {
 	rs.ledger.undone()
+	edits := &editCopies{site: rs.site, board: rs.keeper.board}
+	defer edits.conclude()
+	if err := rs.keepEdits(trial, edits); err != nil {
+		return fmt.Errorf("roll back: %w", err)
+	}
 	if rs.j.Summary().Generation != "" {
 		err = rs.generations.rollBackSwap(trial)
 	} else {
@@ -120,6 +125,22 @@ func (rs *restorer) undo(trial []journal.Undo) (err error) {
 		return fmt.Errorf("roll back: %w", err)
 	}
 	return rs.clearBackup()
+}
+
+// keepEdits keeps the files that were edited or opened during a trial.
+func (rs *restorer) keepEdits(trial []journal.Undo, edits *editCopies) error {
+	for _, t := range trial {
+		var old *plan.Base // after a crash, the file may be back already
+		if t.Old != nil {
+			base, err := t.Old.Base()
+			if err != nil {
+				return err
+			}
+			old = &base
+		}
+		edits.keepIfAble(t.Path, old)
+	}
+	return edits.sync()
 }
 
 // rollBack removes what the change added, and puts everything back that it replaced or removed. After a crash a part of that

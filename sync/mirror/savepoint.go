@@ -150,19 +150,19 @@ func filesOf(j *journal.Journal) (paths []string) {
 // Release makes the mirror's directory an ordinary one, so that another mirror can have it, or a directory in it. The files stay, and
 // the journals are removed. It needs a savepoint, and does nothing if a mirror is running there. A mirror that shares its directory gives
 // up only its file. A single file keeps a released marker, so that no mirror around it publishes it.
-func (d StateDir) Release(dir string) error {
+//
+// With followed, a mirror of another prefix is about to take the directory, and removes the files; see former.go.
+func (d StateDir) Release(dir string, followed bool) error {
 	journals, err := d.journals()
 	if err != nil {
 		return err
 	}
 	root := savepoint.Root{Dir: dir}
-	files := map[string][]string{} // by journal
 	for _, path := range journals {
 		j, err := journal.Peek(fsys.OS{}, path)
 		if err != nil {
 			return err
 		}
-		files[path] = filesOf(j)
 		head := j.Summary().Header
 		if file := statedir.FileOf(path, head.Dir, append(filesOf(j), filepath.Base(dir))...); file != "" {
 			root = savepoint.Root{Dir: head.Dir, File: file}
@@ -175,7 +175,12 @@ func (d StateDir) Release(dir string) error {
 		return err
 	}
 	for _, path := range journals {
-		err = errors.Join(err, readInherited(path).add(files[path]), os.Remove(path))
+		state := statedir.Of(fsys.OS{}, path)
+		if followed && root.File == "" {
+			err = errors.Join(err, os.Rename(path, state.Path(state.Name(formerFile))))
+		} else {
+			err = errors.Join(err, state.RemoveFile(formerFile), os.Remove(path))
+		}
 	}
 	marker := rootdir.MarkerAt(root.Dir, root.File)
 	if root.File != "" || marker.OnlyFile() != "" {

@@ -43,7 +43,7 @@ type session struct {
 	special   layout.Set      // links and devices, which are not published
 	skipped   skippedDirs     // subdirectories that are not published
 	writers   *staleWriters   // it outlasts the session; nil unless the mode is both
-	inherited *inherited      // nil: the session has opened no root
+	hasFormer bool            // files of the directory's former prefix may be left; see former.go
 
 	renewals    *renewals
 	arrivals    *arrivals
@@ -62,6 +62,7 @@ type session struct {
 	generations *generations
 	edits       *editGuard
 	widerFiles  *widerFiles
+	loops       *loopGuard
 	root        *rootSettings
 	refill      *refillGuard
 	keeper      *keeper
@@ -70,9 +71,9 @@ type session struct {
 	restorer    *restorer
 	rollback    *rollback
 	applier     *applier
-	truncations *truncations // nil: the mirror pulls
-	hazards     *hazards     // nil: the mirror pulls
-	mounts      *mountGuard  // nil: the mirror pulls
+	openFiles   *openFiles  // nil: the mirror pulls
+	hazards     *hazards    // nil: the mirror pulls
+	mounts      *mountGuard // nil: the mirror pulls
 }
 
 // errStartAgain ends a session whose assumptions no longer hold. Run starts the next one without reporting a failure.
@@ -129,6 +130,8 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	for _, next := range []func() error{
 		s.root.restore,
 		begin,
+		func() error { return s.findFormer(use) },
+		s.keepFormer,
 		s.leaveOtherForm,
 		func() error { return s.finishInterrupted(ctx) },
 		func() error { return s.adoptEarlierModes(use) },
@@ -139,7 +142,6 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		}
 	}
 	if err == nil {
-		s.inherited = readInherited(m.journalPath)
 		s.keeper.findReplaced()
 		s.edits.load()
 		s.markAll() // what was finished may not be wanted any more
@@ -322,6 +324,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	s.edits.endPass(s.refill.endPass())
 	s.widerFiles.endPass()
+	s.loops.endPass()
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}
@@ -387,7 +390,9 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		if s.o.Mode == ModeBoth && i.OnDisk.Kind == plan.Other {
 			s.todo.noteLinked(i.Path)
 		}
-		if s.o.Drift == DriftReport {
+		if i.Looping {
+			s.todo.noteDrifted(i.Path, whyLoop)
+		} else if s.o.Drift == DriftReport {
 			s.todo.noteDrifted(i.Path, driftReason(s.o.Mode, i))
 		}
 	}
@@ -445,7 +450,6 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			s.stepper.Explain(&i)
 			i.Waited = s.settler.endWait(path)
 			s.todo.forget(path)
-			s.hazards.noteName(path)
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
 			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored || s.skipped.covers(path)) {
 				none = append(none, path)
@@ -459,6 +463,8 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 				}
 				continue
 			}
+			s.explainFormer(&i)
+			i.Looping = s.loops.leaves(i)
 			s.hazards.noteFile(&i)
 			if s.o.publishes() && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)
@@ -471,7 +477,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	}, plan.Rules{
 		Direction: s.o.Mode.direction(), PreserveMode: s.o.PreserveMode, RestoreDrift: s.o.Drift == DriftRestore, Guarded: s.guarded,
 		Owned: s.j.FileCount(), MaxDelete: s.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, Stalled: s.stepper.Stalled(),
-		BeingWritten: s.settler.beginPlan(), Truncated: s.truncations.beginPlan(),
+		BeingWritten: s.settler.beginPlan(), StaysOpen: s.openFiles.beginPlan(), HoldsOnlyFile: s.lastFiles.holdsOnlyFile(),
 	})
 	p.Unmanaged = none
 	s.settler.setMissing(missing)
@@ -480,7 +486,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	if general != nil {
 		return p, general
 	}
-	err = s.truncations.endPlan(ctx, &p)
+	err = s.openFiles.endPlan(ctx, &p)
 	return p, err
 }
 

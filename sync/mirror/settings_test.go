@@ -329,7 +329,7 @@ func TestReleasedDirectoryTakesAnotherPrefix(t *testing.T) {
 	b.src.write(put("/p/a", "p"), put("/p/b", "p"), put("/q/a", "q"))
 	b.mustOnce()
 	before, state := b.everything(), StateDir(b.state)
-	if err := errors.Join(state.Save(true), state.Release(b.dir)); err != nil {
+	if err := errors.Join(state.Save(true), state.Release(b.dir, false)); err != nil {
 		t.Fatal(err)
 	}
 	b.opt.Prefix = "/q"
@@ -337,35 +337,5 @@ func TestReleasedDirectoryTakesAnotherPrefix(t *testing.T) {
 	b.expect(map[string]string{"a": "q", "b": "p"})
 	if _, err := state.Restore(); err != nil || !maps.Equal(b.everything(), before) {
 		t.Errorf("%v\n got %s\nwant %s", err, show(b.everything()), show(before))
-	}
-}
-
-func TestFilesOfEarlierPrefixesAreNotedUntilTheyAreGone(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	b.src.write(put("/p/all", "p"), put("/p/sub/first", "p"), put("/q/all", "q"), put("/q/second", "q"), put("/r/all", "r"))
-	state := StateDir(b.state)
-	for _, next := range []string{"/q", "/r"} {
-		b.mustOnce()
-		if err := errors.Join(state.Save(false), state.Release(b.dir), state.DropSavepoint()); err != nil {
-			t.Fatal(err)
-		}
-		b.opt.Prefix = next
-	}
-	b.write("foreign", "x")
-	notes := func() string {
-		m := b.mirror()
-		defer b.start(m)()
-		eventually(t, "a mirror that is ok", func() bool { return m.Status().State == StateOK })
-		return strings.Join(m.Status().Notes, "\n")
-	}
-	if got := notes(); !strings.Contains(got, "still here: second, sub/first: ") {
-		t.Errorf("the notes are %q", got)
-	}
-	if err := errors.Join(os.Remove(b.path("second")), os.Remove(b.path("sub/first"))); err != nil {
-		t.Fatal(err)
-	}
-	if got := notes(); got != "" {
-		t.Errorf("without the files, the notes are %q", got)
 	}
 }

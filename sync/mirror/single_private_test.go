@@ -40,7 +40,7 @@ func TestSingleFileStaysPrivateThroughATrial(t *testing.T) {
 			b.mustOnce()
 		}
 		state := StateDir(b.state)
-		must(t, state.Save(false), state.Release(b.opt.Dir))
+		must(t, state.Save(false), state.Release(b.opt.Dir, false))
 		publish()
 		b.opt = Options{Prefix: "/s/v2", Dir: b.opt.Dir, StateDir: b.state, File: "pw", Value: true}
 		b.awaitVerdict()

@@ -203,7 +203,7 @@ func (s *session) report(void string) {
 	files, notes := s.j.FileCount(), append(s.notes(), tooOpen...)
 	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)
-	if now.FillHeld == "" && delay != step.BriefDelay {
+	if now.FillHeld == "" && (delay != step.BriefDelay || s.delayer.wasLong) {
 		s.board.markFilled()
 	}
 	s.board.post(faults, found.removals(), func(st *Status) {
@@ -211,6 +211,7 @@ func (s *session) report(void string) {
 			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped, st.TooOpen = mainCause, stopped, strings.Join(tooOpen, "; ")
+		st.StillOpen = s.openFiles.alarm()
 		st.KeepsVoid, st.Failure = keepsVoid, s.denial.err
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
@@ -274,10 +275,9 @@ func (s *session) notes() (notes []string) {
 			"and the next change of the value replaces the link", nameSome(slices.Sorted(maps.Keys(found.linked)))))
 	}
 	notes = append(notes, s.skippedNotes()...)
-	notes = append(notes, s.truncations.notes()...)
+	notes = append(notes, s.openFiles.notes()...)
 	notes = append(notes, s.writers.notes()...)
 	notes = append(notes, s.hazards.notes()...)
-	notes = append(notes, s.inheritedNotes()...)
 	notes = append(notes, s.ledger.privateNotes()...)
 	if s.rootless {
 		notes = append(notes, noteRootless)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/lease"
@@ -26,16 +27,19 @@ func RememberedIn(dir string) map[string]record.Version {
 // RemembersTTL reports whether the files in a directory say that one of the values of RememberedIn has a TTL. Releases up to 0.6.0 say
 // that only of public values in lists.
 func RemembersTTL(dir string) bool {
-	for _, file := range memoriesIn(dir) {
-		leases, listed := lease.NewBook(lease.Options{Name: file}), newExpiring(file).all()
-		for path, v := range Remembered(file) {
-			inList, _ := findListed(listed, path)
-			if inList.Version == v || leases.Has(path, v) {
-				return true
-			}
+	return slices.ContainsFunc(memoriesIn(dir), func(file string) bool { return len(WithTTL(file)) > 0 })
+}
+
+// WithTTL returns the paths of those values of Remembered that have a TTL, in no order.
+func WithTTL(file string) (paths []string) {
+	leases, listed := lease.NewBook(lease.Options{Name: file}), newExpiring(file).all()
+	for path, v := range Remembered(file) {
+		inList, _ := findListed(listed, path)
+		if inList.Version == v || leases.Has(path, v) {
+			paths = append(paths, path)
 		}
 	}
-	return false
+	return paths
 }
 
 // RemoveCopies removes the values that ended templates have saved in a directory to let others expire without the store.

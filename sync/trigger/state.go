@@ -157,6 +157,7 @@ func (t *state) take() batch {
 	b := t.waiting
 	t.waiting = batch{paths: map[string]string{}}
 	t.running, t.hurried = true, false
+	t.status.Began = time.Now()
 	t.runsAdded, t.added = t.added, false
 	return b
 }

@@ -13,7 +13,8 @@ type Status struct {
 	LastExit            int  // exit code of the last run; -1 if it was killed or could not be started
 	Pending             bool // changes wait for a run, or for the end of one
 	LastError           string
-	LastOutput          []byte // at most 64 KiB
+	LastOutput          []byte    // at most 64 KiB
+	Began               time.Time // of the run that is under way, or else of the last one
 	LastRun             time.Time
 	LastTook            time.Duration
 	Splay               time.Duration

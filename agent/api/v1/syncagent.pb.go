@@ -13493,7 +13493,9 @@ type KnownResponse_Incoming struct {
 	// The disk is too full for it, or refuses it.
 	NoRoom bool `protobuf:"varint,3,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"`
 	// The path shows this version now. A watch may have yet to report it.
-	Arrived       bool `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`
+	Arrived bool `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`
+	// The agent's downloads make progress: a chunk has come within half a minute, or this value is not known for longer.
+	Flowing       bool `protobuf:"varint,5,opt,name=flowing,proto3" json:"flowing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13552,6 +13554,13 @@ func (x *KnownResponse_Incoming) GetNoRoom() bool {
 func (x *KnownResponse_Incoming) GetArrived() bool {
 	if x != nil {
 		return x.Arrived
+	}
+	return false
+}
+
+func (x *KnownResponse_Incoming) GetFlowing() bool {
+	if x != nil {
+		return x.Flowing
 	}
 	return false
 }
@@ -13980,15 +13989,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xfd\x05\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\x98\x06\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
-	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1ak\n" +
+	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x85\x01\n" +
 	"\bIncoming\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
-	"\aarrived\x18\x04 \x01(\bR\aarrived\x1a\xfe\x03\n" +
+	"\aarrived\x18\x04 \x01(\bR\aarrived\x12\x18\n" +
+	"\aflowing\x18\x05 \x01(\bR\aflowing\x1a\xfe\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +

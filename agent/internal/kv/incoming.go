@@ -41,7 +41,9 @@ func (s *Service) incoming(ctx context.Context, prefix string) (list []*apiv1.Kn
 			}
 			v.Version = item.Version
 		}
-		list = append(list, &apiv1.KnownResponse_Incoming{Path: v.Path, Version: v.Version.String(), NoRoom: v.NoRoom, Arrived: v.Arrived})
+		list = append(list, &apiv1.KnownResponse_Incoming{
+			Path: v.Path, Version: v.Version.String(), NoRoom: v.NoRoom, Arrived: v.Arrived, Flowing: v.Flowing,
+		})
 	}
 	return list, nil
 }

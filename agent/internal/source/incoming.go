@@ -20,7 +20,9 @@ func (s Source) Incoming(ctx context.Context, prefix string) (values []mirror.In
 		if err != nil {
 			return nil, fmt.Errorf("path %s: %w", one.GetPath(), err)
 		}
-		values = append(values, mirror.Incoming{Path: one.GetPath(), Version: v, NoRoom: one.GetNoRoom(), Arrived: one.GetArrived()})
+		values = append(values, mirror.Incoming{
+			Path: one.GetPath(), Version: v, NoRoom: one.GetNoRoom(), Arrived: one.GetArrived(), Flowing: one.GetFlowing(),
+		})
 	}
 	return values, err
 }

@@ -55,6 +55,7 @@ func (l *List) Came(ref chunks.Ref, now int64) {
 	for _, o := range l.byPath[ref.Path] {
 		if slices.Contains(o.Chunks, ref.ID) {
 			o.came = now
+			l.lastChunk = now
 			l.setLost(o, false)
 			l.noteBacklog(o.Version, now)
 			l.noteChunk(o, now)

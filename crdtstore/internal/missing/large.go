@@ -13,6 +13,7 @@ import (
 
 const (
 	endedFor = 60_000 // milliseconds for which a want for chunks is remembered, at least
+	flowsFor = 30_000 // milliseconds without a chunk after which a download has stopped; a slow link needs seconds for one
 	maxLarge = 1000   // wants that are remembered, and open ones in the result of Large
 )
 
@@ -25,7 +26,8 @@ type endedWant struct {
 // Large is a version whose chunks are wanted, or were until lately.
 type Large struct {
 	record.Want
-	Ended bool
+	Ended   bool
+	Flowing bool // it is new, or some want has got a chunk lately: downloads take turns
 }
 
 // Outlook is what decides whether chunks can be expected.
@@ -64,10 +66,10 @@ func (l *List) Large(selects func(tags []record.Tag) bool, at Outlook) (all []La
 	if at.NoRoom {
 		l.noRoom = at.Now
 	}
-	noRoom := l.noRoom
+	noRoom, lastChunk := l.noRoom, l.lastChunk
 	for _, o := range l.ended {
 		if selects(o.Tags) {
-			all = append(all, Large{o.Want, true})
+			all = append(all, Large{Want: o.Want, Ended: true})
 		}
 	}
 	for _, o := range slices.Backward(l.large.all[max(0, len(l.large.all)-looksInARow*looksAtOnce):]) {
@@ -78,7 +80,7 @@ func (l *List) Large(selects func(tags []record.Tag) bool, at Outlook) (all []La
 	l.mu.Unlock()
 	for _, o := range open {
 		if o.mayCome(at, noRoom) {
-			all = append(all, Large{Want: o.Want})
+			all = append(all, Large{Want: o.Want, Flowing: at.Now-max(o.Since, lastChunk, noRoom) < flowsFor})
 		}
 	}
 	return all
@@ -91,6 +93,9 @@ func (o *want) mayCome(at Outlook, noRoom int64) bool {
 		return true
 	case at.NoRoom: // only an answer counts, or each restart and each cut would end the wait
 		return len(o.refused) == 0 || o.came != 0
+	}
+	if o.came != 0 && at.Now-o.came < flowsFor { // a slow link may break for a moment
+		return true
 	}
 	// A hub that has refused may be fetching the value itself, and a holder behind a relay takes a moment to reach.
 	return at.Now-max(o.Since, o.came, noRoom) < chunksFlow

@@ -68,6 +68,7 @@ type List struct {
 	downloads map[record.ID]*download // by write
 	overtaken map[record.Tag]bool     // paths of which a version was abandoned
 	ended     []endedWant             // the oldest first, see large.go
+	lastChunk int64                   // when a wanted chunk last came
 	noRoom    int64                   // when Large last found no room for chunks
 
 	has    func(path record.Tag, chunks ...record.ID) bool // all these chunks are here
@@ -413,6 +414,7 @@ func (l *List) ForgetTimes(now int64) {
 	l.backlog = 0
 	l.oldAdded = 0
 	l.noRoom = 0
+	l.lastChunk = 0
 	l.ended = nil
 	clear(l.coming)
 	clear(l.awaited)

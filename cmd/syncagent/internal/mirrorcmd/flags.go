@@ -42,7 +42,7 @@ func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings any) {
 	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror is ending permanently, so that --wait no longer expects it")
 	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "with --service, do not ask before the service loses a mode, an owner or a check")
-	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "conflict-copy", "drift")
+	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "always-open", "conflict-copy", "drift")
 	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "keys", "functions", "left-delimiter", "right-delimiter")
 	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete", "strict-expiry")
 	cli.GroupFlags(cmd, "commands", "check", "check-in-place", "on-change", "rollback", "probe", "command-timeout", "debounce", "splay", "triggers-dir")

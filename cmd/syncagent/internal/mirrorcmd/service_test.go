@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
@@ -21,7 +23,9 @@ import (
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/sync/template"
 )
 
 // mirrorProgram has only the commands under test.
@@ -233,5 +237,67 @@ func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
 		if left := userfile.Existing(own, other, journals[0]); !slices.Equal(left, []string{other, journals[0]}) {
 			t.Errorf("left %s, want the journal and the generation of the other mirror", left)
 		}
+	}
+}
+
+func TestRemovedServiceLeavesNoFileWithATTLUnlessItPublishes(t *testing.T) {
+	for mode, stays := range map[string]bool{"": false, "pull": false, "both": true, "push": true} {
+		fakeSystemd(t)
+		dir, state := t.TempDir(), unit.JournalsBelow(filepath.Join(unit.State, "web"))
+		agent := clitest.NewAgent()
+		mux := http.NewServeMux()
+		mux.Handle(apiv1connect.NewKVHandler(agent))
+		mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
+		env := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
+		env.Socket = clitest.Serve(t, mux)
+		version := record.Version{HLC: 1}.String()
+		agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
+		agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Expires: timestamppb.New(time.Now().Add(time.Hour))})
+		mirrorProgram.Run(t.Context(), []string{"mirror", "/a", dir, "--once", "--state-dir", state, "--socket", env.Socket}, nil, io.Discard, io.Discard)
+		err := os.WriteFile(unit.Files+"/mirror-web.env", []byte("PREFIX=/a\nDIR="+dir+"\nSYNCAGENT_MIRROR_MODE="+mode+"\n"), 0o600)
+		if err := errors.Join(err, runServicesRemove(t.Context(), env, []string{"web"})); err != nil {
+			t.Fatal(err)
+		}
+		left := userfile.Existing(dir+"/lasting", dir+"/token")
+		if !slices.Contains(left, dir+"/lasting") || slices.Contains(left, dir+"/token") != stays {
+			t.Errorf("mode %q: left %s", mode, left)
+		}
+	}
+}
+
+func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
+	fakeSystemd(t)
+	dir, state := t.TempDir(), t.TempDir()
+	agent := clitest.NewAgent()
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewKVHandler(agent))
+	mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
+	var stderr strings.Builder
+	env := cli.NewEnv(t.Context(), nil, io.Discard, &stderr)
+	env.Socket = clitest.Serve(t, mux)
+	version := record.Version{HLC: 1}.String()
+	agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
+	agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Mode: new(uint32(0o600)), Expires: timestamppb.New(time.Now().Add(time.Hour))})
+	s := unit.Service{Kind: unit.Render, Name: "web", From: dir + "/in", To: dir + "/out"}
+	settings, err := s.Text([]unit.Variable{{Name: s.VariableOf("state-dir"), Value: state}})
+	err = errors.Join(err, os.WriteFile(s.File(), []byte(settings), 0o600), os.WriteFile(s.From, []byte(`a={{key "/a/lasting"}}{{key "/a/token"}}`), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	go func() {
+		for ctx.Err() == nil && (len(userfile.Existing(s.To)) == 0 || !template.RemembersTTL(state)) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		stop()
+	}()
+	var log strings.Builder
+	mirrorProgram.Run(ctx, []string{"render", s.From, s.To, "--follow", "--state-dir", state, "--socket", env.Socket}, nil, io.Discard, &log)
+	if err := runServicesRemove(t.Context(), env, []string{"web"}); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(stderr.String(), "any more: /a/token;") || len(userfile.Existing(s.To)) == 0 {
+		t.Errorf("the command says %q; the template has logged %q", &stderr, &log)
 	}
 }

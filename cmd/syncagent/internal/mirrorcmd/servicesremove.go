@@ -21,7 +21,8 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Remove a service, and keep its files",
 		Long: `Stop a mirror service or template service, and remove it with its settings. NAME is the name given
-to --service, or the unit. Its files stay, except the old generations of --swap directory.`,
+to --service, or the unit. Its files stay, except the old generations of --swap directory, and the
+unedited files with a TTL of a mirror in mode pull.`,
 		Example:     `  syncagent services remove web`,
 		Annotations: cli.Manual("mirror-services.md#uninstall-a-service"),
 		RunE:        cli.Run(env, runServicesRemove),
@@ -53,12 +54,15 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 		}
 	}
 	existed := len(userfile.Existing(s.To)) > 0
-	if err := s.Remove(ctx, env); err != nil {
+	removed, err := s.Remove(ctx, env)
+	switch {
+	case err != nil:
 		return err
-	}
-	if existed && len(userfile.Existing(s.To)) == 0 {
+	case removed > 0:
+		env.Note("%s is removed, and so are its files with a TTL in %s: %d; other files stay", s.Unit(), s.To, removed)
+	case existed && len(userfile.Existing(s.To)) == 0:
 		env.Note("%s is removed, and so is the directory %s, which it had made and never filled", s.Unit(), s.To)
-	} else {
+	default:
 		env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
 	}
 	return unit.ReportEnd(ctx, env, s.Unit(), s.Reported()...)

@@ -92,6 +92,13 @@ func (d *Definition) FromStore() bool { return d.Flags["from-store"] == "true" }
 // Publishes reports whether the definition is a mirror that only writes to the store.
 func (d *Definition) Publishes() bool { return d.Flags["mode"] == string(mirror.ModePush) }
 
+// YieldsFilesTo reports whether the files of a mirror go like deleted values when next, with another prefix, takes its directory. Either
+// definition may be nil.
+func (d *Definition) YieldsFilesTo(next *Definition) bool {
+	pulls := func(d *Definition) bool { return d != nil && d.Kind == unit.Mirror && unit.Pulls(d.Flags["mode"]) }
+	return pulls(d) && pulls(next) && d.To == next.To
+}
+
 // keepsEdits reports whether the service leaves a file as it is when somebody edits it on the host. It is false for nil.
 func (d *Definition) keepsEdits() bool {
 	if d == nil {

@@ -279,6 +279,9 @@ func TestDirectoryCanGetAnotherPrefix(t *testing.T) {
 		if left := userfile.Existing(marker, journal); tc.stays && len(left) != 2 || !tc.stays && len(left) != 0 {
 			t.Errorf("%+v: left %v", tc, left)
 		}
+		if passedOn := len(userfile.Existing(string(stateOf(dir))+"/a.former")) > 0; passedOn == tc.stays {
+			t.Errorf("%+v: the next mirror gets the old files: %t", tc, passedOn)
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ var followerWaves = []string{"1", "10%", "all"}
 // quietFlags say when or how a change goes live. A new value for one of them changes no file, so it makes no command run.
 var quietFlags = []string{
 	"check", "check-in-place", "rollback", "probe", timeoutFlag, "debounce", "splay", "waves", "hold", "share-output", lockFlag,
-	"max-delete", "conflict-copy", "preserve-mode", "strict-expiry",
+	"max-delete", "always-open", "conflict-copy", "preserve-mode", "strict-expiry",
 }
 
 // LargestWave returns how many of a group's n hosts may try a services file at the same time.

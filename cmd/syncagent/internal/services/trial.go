@@ -124,7 +124,7 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		if keeperOf(want, d.To) == nil {
 			d.EndClaim(h.env, string(stateOf(d.To)))
 		}
-		if d.Heir(want) == nil {
+		if d.Heir(want) == nil && !t.changesPrefix(d.To) {
 			h.env.Note("%s no longer keeps %s; its files stay, except those with a TTL", d, d.To)
 		}
 	}
@@ -163,11 +163,16 @@ func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition)
 		}
 	}
 	for _, destination := range t.Released {
-		if err := stateOf(destination).Release(rootOf(destination)); err != nil {
+		if err := stateOf(destination).Release(rootOf(destination), t.changesPrefix(destination)); err != nil {
 			return hidden("the directory of an earlier mirror cannot be released", err)
 		}
 	}
 	return nil
+}
+
+// changesPrefix reports whether a destination passes from one mirror to another, and both only pull.
+func (t *trial) changesPrefix(destination string) bool {
+	return keeperOf(t.Old, destination).YieldsFilesTo(keeperOf(t.New, destination))
 }
 
 // hasNewCommand reports whether a destination gets a command that has not run for its files.

@@ -130,6 +130,9 @@ func (p *planner) showEnd(ctx context.Context, e edit) {
 		p.warnOfEnd(e, losers)
 	}
 	switch {
+	case e.old.YieldsFilesTo(e.next):
+		p.say(p.env.Warn, "%s: its files at %s are removed, unless %s has them too or somebody has edited them", e.old, e.old.To, e.next.From)
+		return
 	case had.Unknown != "", e.old.Publishes():
 		p.say(p.env.Note, "%s: its files at %s stay, except those that it wrote of values with a TTL", e.old, e.old.To)
 		return

@@ -149,7 +149,7 @@ func fileRows(env *cli.Env, s *apiv1.StatusResponse, names bool) (rows [][]strin
 		rows = append(rows, []string{kind, strings.TrimSpace(line)})
 		notes := m.GetNotes()
 		if m.GetReplaced() != "" {
-			notes = slices.Insert(slices.Clone(notes), 0, "files that were there before are kept for 30 days in "+m.GetReplaced())
+			notes = slices.Insert(slices.Clone(notes), 0, "replaced files and local edits are kept for 30 days in "+m.GetReplaced())
 		}
 		for _, note := range notes {
 			rows = append(rows, []string{"", "  " + visible(note)})

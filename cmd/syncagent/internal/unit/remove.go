@@ -9,32 +9,72 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/sync/mirror"
+	"syncagent/sync/template"
 )
 
-// Remove stops a service and removes its settings. The files that it wrote stay, and other mirrors may have their place.
-func (s *Service) Remove(ctx context.Context, env *cli.Env) error {
+// Remove stops a service and removes its settings. The files that it wrote stay, except a mirror's files with a TTL. Other mirrors may have
+// their place. It returns how many files it has removed.
+func (s *Service) Remove(ctx context.Context, env *cli.Env) (removed int, err error) {
 	if err := Disable(ctx, s.Unit()); err != nil {
-		return err
+		return 0, err
 	}
 	state, err := s.StateDir()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := s.dropGenerations(state); err != nil { // first: while the settings are there, the command can be repeated
-		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
+		return 0, api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
+	}
+	removed, err = s.removeExpiring(state)
+	if err != nil {
+		return 0, api.Errorf("file", "%s is stopped, but files with a TTL may remain: %w", s.Unit(), err).
+			WithHint("fix that, and run this command again")
+	}
+	if s.Kind == Render {
+		s.nameExpiring(env, state)
 	}
 	s.EndClaim(env, state)
 	if err := os.Remove(s.File()); err != nil {
-		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
+		return 0, fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
 	}
-	return nil
+	return removed, nil
+}
+
+// Pulls reports whether a mirror with this --mode writes nothing to the store.
+func Pulls(mode string) bool { return mode == "" || mode == string(mirror.ModePull) }
+
+// removeExpiring removes the files with a TTL of a stopped mirror. One that publishes may have their only copy.
+func (s *Service) removeExpiring(state string) (removed int, err error) {
+	text, err := os.ReadFile(s.File())
+	if err != nil || s.Kind != Mirror || !Pulls(variableIn(text, s.VariableOf("mode"))) {
+		return 0, err
+	}
+	for _, target := range s.Reported() {
+		n, failed := mirror.RemoveExpiring(state, path.Clean(s.From), target)
+		removed += n
+		err = errors.Join(err, failed)
+	}
+	return removed, err
+}
+
+// nameExpiring warns of the values with a TTL in the file of a stopped template. An application may not start without that file.
+func (s *Service) nameExpiring(env *cli.Env, state string) {
+	var paths []string
+	for _, destination := range s.Reported() {
+		paths = append(paths, template.WithTTL(template.MemoryFile(state, destination))...)
+	}
+	if len(paths) > 0 {
+		env.Warn("%s has values with a TTL, which will not expire there any more: %s; edit or remove the file", s.To,
+			strings.Join(slices.Compact(slices.Sorted(slices.Values(paths))), ", "))
+	}
 }
 
 // Disable stops a unit for good.

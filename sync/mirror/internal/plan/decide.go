@@ -63,6 +63,8 @@ func (r *Rules) decide(i Item) action {
 		return release
 	case i.Ignored:
 		return nothing
+	case i.Looping:
+		return keep
 	}
 	a := r.decideByDirection(i)
 	if i.MountChanged && a != nothing {

@@ -134,6 +134,8 @@ type Item struct {
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
 	Closes           bool           // an operator agreed to narrow the mode that an earlier release gave the file
+	Looping          bool           // a command of the mirror would make the local edit again after its undo
+	Former           bool           // the directory's former prefix has left the file
 	NoGroupWrite     bool           // the file does not add its group's write bit to the mode of the value
 
 	// Closed is who cannot enter the directories from the root down to the file. Only a mirror that publishes sets it.

@@ -4,7 +4,7 @@
 // The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
 //   - An ignored path is never written, removed, published or deleted, in any direction.
 //   - A file is removed only if it has a base, that is, if the mirror wrote, published or adopted it.
-//   - Too many removals at once are held, and so is the removal of the last files. Values that expired are never held.
+//   - Too many removals at once are held, and so is the removal of all of several files. Values that expired are never held.
 //   - The files of one write of the source stay together.
 //
 // Mode push reports a difference in the source and does not overwrite it: two hosts that push to one prefix would otherwise
@@ -34,11 +34,11 @@ type Plan struct {
 	Forget      []Item // no longer the mirror's, with nothing to remove
 
 	// Changes of the source.
-	Push      []Item
-	Delete    []Item
-	Conflict  []Item // edited on both sides
-	Settling  []Item // local changes that may not be complete yet
-	Truncated []Item // settled, but they wait for content without a limit; no other path waits for them
+	Push     []Item
+	Delete   []Item
+	Conflict []Item // edited on both sides
+	Settling []Item // local changes that may not be complete yet
+	Open     []Item // they wait for their program without a limit; no other path waits for them
 
 	// Removals that wait.
 	Held         []Item   // too many at once
@@ -89,17 +89,18 @@ const (
 
 // Rules are the settings and circumstances that a plan depends on.
 type Rules struct {
-	Direction    Direction
-	RestoreDrift bool            // changes on the following side are undone
-	Guarded      bool            // a change can wait or be refused
-	Stalled      bool            // the changes of the source wait for room, which may take days
-	PreserveMode bool            // any mode that a user chose is published, not only a stricter one
-	Owned        int             // number of files with a base; Make adds the new ones
-	OwnedBefore  int             // Owned when the current series of removals began, if that was more
-	MaxDelete    float64         // share of Owned that may be removed at once
-	Confirmed    layout.Set      // removals that an operator agreed to on this host
-	BeingWritten func(Item) bool // reports whether a program still writes the file; nil: none does
-	Truncated    func(Item) bool // reports whether a program has emptied the file, and still has it open; nil: none has
+	Direction     Direction
+	RestoreDrift  bool            // changes on the following side are undone
+	Guarded       bool            // a change can wait or be refused
+	Stalled       bool            // the changes of the source wait for room, which may take days
+	PreserveMode  bool            // any mode that a user chose is published, not only a stricter one
+	Owned         int             // number of files with a base; Make adds the new ones
+	OwnedBefore   int             // Owned when the current series of removals began, if that was more
+	MaxDelete     float64         // share of Owned that may be removed at once
+	HoldsOnlyFile bool            // the removal of the last file is held even if there is no other
+	Confirmed     layout.Set      // removals that an operator agreed to on this host
+	BeingWritten  func(Item) bool // reports whether a program still writes the file; nil: none does
+	StaysOpen     func(Item) bool // reports whether the file belongs in Plan.Open; nil: none does
 }
 
 // Make decides about each item, then applies the rules that concern several items together.
@@ -140,7 +141,7 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		}
 	}
 	p.findUnsettled(r.BeingWritten)
-	p.setTruncatedAside(r.Truncated)
+	p.setOpenAside(r.StaysOpen)
 	p.holdBack()
 	var heldDrops []Item
 	p.Delete, heldDrops = r.limitRemovals(p.Delete)
@@ -155,12 +156,13 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	slices.SortFunc(p.Write, ByVersion)
 	removals, p.Held = r.limitRemovals(removals)
 	p.Held = append(p.Held, heldDrops...)
-	if len(removals) > 0 && len(removals)+len(p.Forget) >= r.Owned && r.MaxDelete < 1 { // nothing would be left
+	holdsLast := r.holdsLast(removals)
+	if len(removals) > 0 && len(removals)+len(p.Forget) >= r.Owned && holdsLast { // nothing would be left
 		var last []Item
 		removals, last = r.splitConfirmed(removals)
 		p.Emptied = append(p.Emptied, last...)
 	}
-	emptied := len(p.Forget) >= r.Owned && r.MaxDelete < 1
+	emptied := len(p.Forget) >= r.Owned && holdsLast
 	p.Forget = slices.DeleteFunc(p.Forget, func(i Item) bool {
 		tried := r.needsTrial(i) && !i.Base.Held && !emptied // to remove files by hand ends their hold
 		if tried {
@@ -170,6 +172,18 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	})
 	p.sortRemovals(removals)
 	return p
+}
+
+// holdsLast reports whether removals that leave no file are held. To delete the only file of a directory is as deliberate as to delete
+// one of two.
+func (r *Rules) holdsLast(removals []Item) bool {
+	lasting := r.Owned
+	for _, i := range removals {
+		if i.Expired {
+			lasting--
+		}
+	}
+	return r.MaxDelete < 1 && (lasting > 1 || r.HoldsOnlyFile)
 }
 
 // findsAllMissing reports whether a plan deletes something, and none of several owned files is on the disk.
@@ -292,13 +306,13 @@ func (p *Plan) findUnsettled(open func(Item) bool) {
 	}
 }
 
-// setTruncatedAside moves the truncated files that have settled to p.Truncated. One that loses its conflict stays: it is not
-// published, and the incoming change must not wait.
-func (p *Plan) setTruncatedAside(truncated func(Item) bool) {
+// setOpenAside moves the files that stay open to p.Open. One that loses its conflict stays: it is not published, and the incoming
+// change must not wait.
+func (p *Plan) setOpenAside(staysOpen func(Item) bool) {
 	setAside := func(i Item) bool {
-		waits := truncated != nil && truncated(i) && !i.RecentlyModified
+		waits := staysOpen != nil && staysOpen(i)
 		if waits {
-			p.Truncated = append(p.Truncated, i)
+			p.Open = append(p.Open, i)
 		}
 		return waits
 	}

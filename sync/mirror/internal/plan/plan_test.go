@@ -204,9 +204,9 @@ func TestTruncatedFileNeitherHoldsNorHurriesOthers(t *testing.T) {
 	file := OnDisk{Kind: Regular}
 	truncated := Item{Path: "truncated", OnDisk: file, Waited: MaxSettling}
 	settled, fresh := Item{Path: "settled", OnDisk: file}, Item{Path: "fresh", OnDisk: file, RecentlyModified: true}
-	rules := Rules{Direction: Push, Truncated: func(i Item) bool { return i.Path == truncated.Path }}
-	if p := Make(slices.Values([]Item{truncated, settled}), rules); len(p.Truncated) != 1 || !slices.Equal(Paths(p.Push), []string{"settled"}) {
-		t.Errorf("beside a settled file: %v are published, %v truncated", Paths(p.Push), Paths(p.Truncated))
+	rules := Rules{Direction: Push, StaysOpen: func(i Item) bool { return i.Path == truncated.Path && !i.RecentlyModified }}
+	if p := Make(slices.Values([]Item{truncated, settled}), rules); len(p.Open) != 1 || !slices.Equal(Paths(p.Push), []string{"settled"}) {
+		t.Errorf("beside a settled file: %v are published, %v truncated", Paths(p.Push), Paths(p.Open))
 	}
 	if p := Make(slices.Values([]Item{truncated, settled, fresh}), rules); len(p.Push) != 0 {
 		t.Errorf("beside a fresh file: %v are published", Paths(p.Push))

@@ -4,9 +4,11 @@
 //	NAME.edits               local edits that stay
 //	NAME.emptied             until when a new file ends the hold of the last files
 //	NAME.refill              the check judges the refill of the directory, or has refused it
-//	NAME.inherited           the files that an earlier prefix has left
+//	NAME.only                the only file, if its removal is held
+//	NAME.former              the journal of the directory's former prefix
+//	NAME.loops               files that a command keeps changing
 //	NAME.private             the files that the mirror has made private
-//	NAME.truncated           emptied files that only the watch has seen open
+//	NAME.truncated           files that only the watch has seen open
 //	NAME.writers             replaced files that a program still has open
 //	NAME.unprobed            the probe has yet to succeed after a forced step
 //	NAME.cleared             the grant of the restart lock under which the check has passed
@@ -15,6 +17,7 @@
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
 //	NAME.lost.replaced-TIME  the same for edits that have lost a conflict
+//	NAME.edit.replaced-TIME  the same for edited or open files; only the newest few of a path stay
 //	NAME.syncagent-data-ID   an old generation
 //	NAME.syncagent-prev      the files before a change that may be rolled back
 //	NAME.FLAG                see State.SetFlag
@@ -28,6 +31,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +49,7 @@ const (
 	journalEnd     = ".journal"
 	replacedMiddle = ".replaced-"
 	losersMiddle   = ".lost" + replacedMiddle // so they expire like replaced files, also under an earlier release
+	editsMiddle    = ".edit" + replacedMiddle
 	replacedStamp  = "20060102T150405Z"
 )
 
@@ -132,6 +137,32 @@ func (s State) NewReplaced() string { return s.newStamped(replacedMiddle) }
 // NewLosers returns a name for a new directory of edits that have lost a conflict.
 func (s State) NewLosers() string { return s.newStamped(losersMiddle) }
 
+// NewEdits returns a name for a new directory of edited files, which sorts after all of Edits.
+func (s State) NewEdits() string {
+	at := time.Now()
+	for _, name := range s.Edits() {
+		if next := stampOf(strings.TrimPrefix(name, s.Name(editsMiddle))).Add(time.Second); next.After(at) {
+			at = next
+		}
+	}
+	return s.Name(editsMiddle) + at.UTC().Format(replacedStamp)
+}
+
+// Edits returns the names of the directories of edited files, the oldest first.
+func (s State) Edits() (names []string) {
+	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
+		entries, err := dir.Entries()
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), s.Name(editsMiddle)) {
+				names = append(names, e.Name())
+			}
+		}
+		return err
+	})
+	slices.Sort(names)
+	return names
+}
+
 // newStamped returns a name that ends in the time. If the present second is taken, it has the next free one.
 func (s State) newStamped(middle string) string {
 	for at := time.Now(); ; at = at.Add(time.Second) {
@@ -148,18 +179,20 @@ func HasLosers(entry string) bool {
 	return !stampOf(stamp).IsZero()
 }
 
-// IsReplaced reports whether the end of a name is that of a directory of replaced files, or of edits that have lost a conflict.
+// IsReplaced reports whether the end of a name is that of a directory of replaced files, of any kind.
 func IsReplaced(end string) bool {
-	return strings.HasPrefix(end, replacedMiddle) || strings.HasPrefix(end, losersMiddle)
+	return strings.HasPrefix(end, replacedMiddle) || strings.HasPrefix(end, losersMiddle) || strings.HasPrefix(end, editsMiddle)
 }
 
-// NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
+// NewestReplaced returns the path of the newest directory of replaced or edited files; "" if there is none, or that cannot be found out.
 func (s State) NewestReplaced() (path string) {
 	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
 		entries, err := dir.Entries()
 		var newest time.Time
 		for _, e := range entries {
-			if stamp, ok := strings.CutPrefix(e.Name(), s.Name(replacedMiddle)); ok && stampOf(stamp).After(newest) {
+			end, own := strings.CutPrefix(e.Name(), s.start)
+			stamp := strings.TrimPrefix(strings.TrimPrefix(end, editsMiddle), replacedMiddle)
+			if own && stampOf(stamp).After(newest) {
 				newest = stampOf(stamp)
 				path = s.Path(e.Name())
 			}

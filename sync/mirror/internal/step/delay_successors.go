@@ -9,7 +9,8 @@ import (
 )
 
 // An expiring file goes on time. If its successor waited for a large value, the path would have no file although the source has a valid
-// one. So the write of a successor goes ahead, as a whole. Waves and commands judge it as usual.
+// one. So the write of a successor goes ahead, as a whole. So does that of a new value with a TTL, which could expire during a
+// download. Waves and commands judge them as usual.
 
 // findSuccessors sets all.ahead. A successor remains one if the old file expires while it waits for its turn, or is refused.
 func (s *Stepper) findSuccessors(all *parts) {
@@ -21,7 +22,8 @@ func (s *Stepper) findSuccessors(all *parts) {
 	items := s.delayable(all)
 	writes := map[record.ID]bool{}
 	for _, i := range items {
-		if i.HasDesired && (!i.Base.Expires.IsZero() || earlier[i.Path]) {
+		shortLived := s.delay == BriefDelay && !i.Desired.Expires.IsZero()
+		if i.HasDesired && (!i.Base.Expires.IsZero() || shortLived || earlier[i.Path]) {
 			s.successors[i.Path] = true
 			writes[i.Desired.Version.Write] = true
 		}
