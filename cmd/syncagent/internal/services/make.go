@@ -135,9 +135,10 @@ func (h *host) groupsAmong(groups []string) []string {
 func (h *host) follow(ctx context.Context, startAll bool) error {
 	h.Waits = nil
 	inForce := remembered(h.InForce)
+	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
+	h.adoptPreserveMode(all)
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
-	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
 	if h.awaitsGroup(inForce) || (len(without(h.Services, all)) > 0 && h.awaitsFirstServices(ctx, inForce)) { // those of the old group end in the same trial
 		all = h.Services
 	}
@@ -164,6 +165,17 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	}
 	h.NotRun = strings.Join(reasons, "; ")
 	return errors.Join(started, err)
+}
+
+// adoptPreserveMode gives services the preserve_mode: false of the file in force, which 0.9.0 has not recorded. They have had their
+// trial with it, and another one would take restart locks, and run checks and probes.
+func (m *memory) adoptPreserveMode(inForce []Definition) {
+	for _, d := range inForce {
+		old := find(m.Services, d.Unit())
+		if old != nil && old.Service == d.Service && slices.Equal(d.Differences(old), []string{"preserve-mode"}) {
+			*old = d
+		}
+	}
 }
 
 // awaitsGroup reports whether this host has entered a group whose services it has not passed yet. The mirror brings them in their turn.

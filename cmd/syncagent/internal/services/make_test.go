@@ -35,6 +35,20 @@ func TestOnlyWhatChangedIsRestarted(t *testing.T) {
 	wantText(t, h.stopped(), "")
 }
 
+func TestUpgradeKeepsPreserveModeOffWithoutATrial(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a, mode: both, preserve_mode: false")))
+	must(t, withHost(t.Context(), h.env, func(locked *host) error {
+		delete(locked.Services[0].Flags, "preserve-mode") // as 0.9.0 has recorded it
+		return locked.makeUnits(t.Context(), false)
+	}))
+	h.setState("incomplete") // a trial would fail
+	must(t, h.look())
+	settings, err := os.ReadFile(h.dir + "/mirror-a.env")
+	must(t, err)
+	wantText(t, string(settings), `PRESERVE_MODE="false"`)
+}
+
 func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
 	for _, tc := range []struct{ settings, state, says string }{
 		{"a, file_mode: '0600'", "incomplete", "mirror a: it is incomplete"},
