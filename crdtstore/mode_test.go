@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
 )
 
@@ -34,6 +35,9 @@ func TestPutKeepsMode(t *testing.T) {
 	a.apply(n.openPolicy())
 	soon := func() time.Time { return time.UnixMilli(n.clock.wall).Add(time.Minute) }
 	key := []byte("-----BEGIN PRIVATE KEY-----\nmadeup\n-----END PRIVATE KEY-----\n")
+	published := func(mode uint16, value []byte) Op {
+		return Op{Mode: mode, Value: value, Mirrored: true, IfVersion: &record.Version{}}
+	}
 	for _, c := range []struct {
 		name string
 		ops  []Op // of one path, each a write
@@ -51,6 +55,10 @@ func TestPutKeepsMode(t *testing.T) {
 		{"a key at a public path", []Op{{}, {Value: key}}, "0"},
 		{"a key that is meant to be public", []Op{{Value: key, Mode: NoMode}, {Value: key}}, "0"},
 		{"a key that is restored", []Op{{Value: key, Mode: NoMode}, {Delete: true}, {Value: key, Narrow: true}}, "0"},
+		{"a published script", []Op{published(0o755, nil)}, "0755"},
+		{"a published script after a delete", []Op{{Mode: 0o600}, {Delete: true}, published(0o755, nil)}, "0700"},
+		{"a published chmod after a delete", []Op{{Mode: 0o600}, {Delete: true}, published(0o644, nil)}, "0644"},
+		{"a published read-only key", []Op{published(0o444, key)}, "0600"},
 		{"narrowed", []Op{{Mode: 0o644}, {Mode: 0o600, Narrow: true}}, "0600"},
 		{"not widened", []Op{{Mode: 0o600}, {Mode: 0o644, Narrow: true}}, "0600"},
 		{"not widened by none", []Op{{Mode: 0o600}, {Mode: NoMode, Narrow: true}}, "0600"},

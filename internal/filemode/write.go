@@ -33,6 +33,9 @@ type Write struct {
 	Narrow bool   // the path keeps its mode if Mode would let more users read or write; for restores
 	Key    bool   // the value has a private key, see HasKey
 
+	// Offered is the public mode of a file, such as 0755, from a mirror that sees no value at the path. Nobody has named it.
+	Offered uint16
+
 	// The rest is for imports.
 	Listed     uint16      // the mode that an export records for the value
 	Fallback   uint16      // the mode of a secret, or of a value from a private file, whose path has none
@@ -117,6 +120,10 @@ func (w Write) own(old uint16) uint16 {
 	switch {
 	case w.Listed != 0:
 		return w.Listed
+	case w.Offered != 0 && Private(old):
+		return withExecutable(old, w.Offered&0o100 != 0)
+	case w.Offered != 0:
+		return w.Offered
 	case w.Fallback != 0 && old == 0:
 		return w.Fallback
 	case w.FromGit && old != 0:

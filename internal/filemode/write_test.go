@@ -38,6 +38,11 @@ func TestDecide(t *testing.T) {
 		{"key of an export", Write{Key: true, Listed: 0o644}, fresh, sets(0o644), 0},
 		{"key on a new host", Write{Key: true}, unsynced, Decision{}, ModeUnknown},
 
+		{"published script", Write{Offered: 0o755}, unsynced, sets(0o755), 0},
+		{"published script over a private value", Write{Offered: 0o755}, stored(0o600), sets(0o700), 0},
+		{"published script over a hidden value", Write{Offered: 0o755}, unknown, Decision{}, ModeUnknown},
+		{"published read-only key", Write{Offered: 0o444, Key: true}, fresh, sets(0o600), 0},
+
 		{"checkout", Write{File: 0o644}, stored(0o600), keeps(0o600), 0},
 		{"script from git", Write{File: 0o775, FromGit: true}, stored(0o600), sets(0o700), 0},
 		{"script over a hidden value", Write{File: 0o775, FromGit: true}, unknown, Decision{}, ModeUnknown},

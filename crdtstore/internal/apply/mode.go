@@ -3,6 +3,7 @@ package apply
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -16,13 +17,22 @@ const NoMode = 0xffff
 var ErrAskMode = errors.New("the mode of the version before is not known here")
 
 // KeepsMode reports whether the result of the operation depends on the mode that its path has.
-func (op *Op) KeepsMode() bool { return !op.Delete && (op.Mode == 0 || op.Narrow) }
+func (op *Op) KeepsMode() bool { return !op.Delete && (op.Mode == 0 || op.Narrow || op.offersMode()) }
+
+// offersMode reports whether Mode is filemode.Write.Offered. A mirror sends a mode such as 0644 only after a chmod, which names it.
+func (op *Op) offersMode() bool {
+	seesNoValue := op.Mirrored && !op.Past && op.IfVersion != nil && op.IfVersion.IsZero()
+	return seesNoValue && op.Mode != NoMode && op.Mode&0o004 != 0 && filemode.Of(fs.FileMode(op.Mode), 0) == op.Mode
+}
 
 // modeWrite returns what the operation says about its mode.
 func (op *Op) modeWrite() filemode.Write {
 	w := filemode.Write{Named: op.Mode != 0, Narrow: op.Narrow}
 	if op.Mode != NoMode {
 		w.Mode = op.Mode
+	}
+	if op.offersMode() {
+		w = filemode.Write{Offered: op.Mode}
 	}
 	if !w.Named && !op.Past {
 		w.Key = filemode.HasKey(op.Value) || (op.Upload != nil && op.Upload.Key.Found)
