@@ -84,7 +84,7 @@
 //	board        the status, and confirmations; it outlasts the session  board.go
 //	worklist     paths to compare, and why others are not as wanted      worklist.go
 //	workdir      the open root and its live generation                   workdir.go
-//	rootSettings the mode, owner and lists of the root, for a refill     root_settings.go
+//	rootSettings mode, owner and lists of directories, for a refill      root_settings.go
 //	ownership    the numbers of owner and group                          owner.go
 //	outage       what expires without the source; outlasts the session   outage.go
 //	renewals     keeps renewals from starting a pass                     renewal.go

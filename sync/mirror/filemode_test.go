@@ -213,6 +213,25 @@ func TestTakeoverOpensNoPrivateFile(t *testing.T) {
 	}
 }
 
+func TestLossOfTheXBitOpensNoFileThatWasTakenOver(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.withMode("script", "old", 0o700)
+	b.src.write(putMode("/p/script", "1", 0o755))
+	b.mustOnce()
+	for _, text := range []string{"1", "2"} {
+		b.src.write(putMode("/p/script", text, 0o644))
+		b.mustOnce()
+		b.mustOnce()
+		b.expectMode("without the x bit", "script", 0o600)
+	}
+	must(t, os.Chmod(b.path("script"), 0o644))
+	b.mustOnce()
+	b.src.write(putMode("/p/script", "3", 0o644))
+	b.mustOnce()
+	b.expectMode("after chmod", "script", 0o644)
+}
+
 func TestChmodToTheStoredModeOpensAFileThatWasTakenOver(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)

@@ -116,6 +116,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
 	s.keeper.edits = editCopies{site: at, board: m.board}
 	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper, settings: settings, staging: &staging{}}
+	swaps.root, s.placer.root = s.root, s.root
 	if use != forPreview {
 		s.placer.staging = &m.staging
 		s.placer.writers = m.writers

@@ -128,7 +128,7 @@ func TestKeeperKeepsOnlyWhatWasReplaced(t *testing.T) {
 func TestGenerationsGoLiveAndBack(t *testing.T) {
 	t.Parallel()
 	b := newPartBench(t, Options{Swap: SwapDirectory})
-	g := &generations{site: b.at, ledger: b.ledger, mayTakeBack: func() bool { return true }}
+	g := &generations{site: b.at, root: &rootSettings{site: b.at}, ledger: b.ledger, mayTakeBack: func() bool { return true }}
 	for n, text := range []string{"first", "second"} {
 		onTrial := n == 1
 		must(t, g.goLive(plan.Plan{}, []staged{b.stage("a", layout.NextDir+"/a", text)}, onTrial, true))
@@ -171,7 +171,7 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 		pruner: &pruner{placer: &placer{}},
 		site:   b.at, ledger: b.ledger, commands: run, stepper: stepper,
 		loader:   &loader{site: b.at, commands: run, lockCheck: &lockCheck{}, backlog: &backlog{site: b.at, arrivals: &arrivals{}, stepper: stepper}},
-		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at}},
+		restorer: &restorer{site: b.at, keeper: &keeper{site: b.at}, ledger: b.ledger, placer: &placer{site: b.at, root: &rootSettings{site: b.at}}},
 	}
 	b.write("a", "good")
 	change := []staged{b.stage("a", "temp", "bad")}

@@ -23,6 +23,7 @@ const chunkFiles = 1024
 // placer stages, places and removes files and directories, for changes and for their rollbacks.
 type placer struct {
 	site
+	root     *rootSettings
 	ledger   *ledger
 	fetcher  *fetcher
 	settler  *settler

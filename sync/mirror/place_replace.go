@@ -93,8 +93,12 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 		return nil, err
 	}
 	fault.Point("mirror.directories-noted")
+	var fresh []string
 	for _, d := range dirs {
-		err := pl.dir.files().MakeDir(d)
+		restored, err := pl.root.makeDir(d)
+		if !restored {
+			fresh = append(fresh, d)
+		}
 		if err != nil && unmade[layout.Parent(d)] != nil {
 			err = unmade[layout.Parent(d)]
 		}
@@ -102,7 +106,7 @@ func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error
 			unmade[d] = err
 		}
 	}
-	return unmade, pl.noteInherited(dirs)
+	return unmade, pl.noteInherited(fresh)
 }
 
 // noteInherited records what new directories have inherited, so that a later change of their parents is not taken for one of theirs.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -284,6 +285,39 @@ func TestRefilledRootGetsItsOldSettings(t *testing.T) {
 			b.mustOnce()
 			expectDirs()
 		}
+	}
+}
+
+func TestRefilledSubdirectoryGetsItsOldSettings(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := nestedBench(t, swap)
+		asNew := b.keepsDirs("d", "d/e", "d/e/f")
+		must(t, os.Chmod(b.path("d"), 0o700), os.Chmod(b.path("d/e/f"), 0o750))
+		b.mustOnce()
+		asChanged := b.keepsDirs("d", "d/e", "d/e/f")
+		must(t, os.RemoveAll(b.dir))
+		b.mustOnce()
+		asChanged()
+
+		// They are empty when the root is lost, and needed again later.
+		b.src.write(del("/p/d/e/f/key"))
+		b.mustOnce()
+		must(t, os.RemoveAll(b.dir))
+		b.mustOnce()
+		b.mustOnce()
+		b.src.write(put("/p/d/e/f/key", "3"))
+		b.mustOnce()
+		asChanged()
+
+		// Somebody removes them while they are empty.
+		b.src.write(del("/p/d/e/f/key"))
+		b.mustOnce()
+		must(t, os.RemoveAll(b.path("d")), os.RemoveAll(b.path(layout.LiveLink+"/d")))
+		b.mustOnce()
+		b.src.write(put("/p/d/e/f/key", "4"))
+		b.mustOnce()
+		asNew()
 	}
 }
 

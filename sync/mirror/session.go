@@ -283,6 +283,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
+	s.root.noteSubdirs()
 	if err := s.refill.beginPass(ctx); err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ const (
 // generations keeps the files of a mirror with SwapDirectory.
 type generations struct {
 	site
+	root        *rootSettings
 	ledger      *ledger
 	grace       time.Duration // see generationGrace
 	mayTakeBack func() bool   // a rollback may need the generation before the live one
@@ -163,7 +164,7 @@ func (g *generations) promote() (dir string, err error) {
 	if err := g.dir.top.MakeDirs(layout.NextDir); err != nil {
 		return "", err
 	}
-	if err := g.dir.top.Sync(); err != nil {
+	if err := errors.Join(g.root.restoreStaged(), g.dir.top.Sync()); err != nil {
 		return "", err
 	}
 	g.dir.top.CloseDirs()

@@ -47,6 +47,7 @@ func (at *site) inheritedAttrs(i plan.Item) succession {
 	default:
 		s.kept = at.keptLater(i, s.found(i.Desired))
 	}
+	s.kept = s.kept.For(i.Desired)
 	return s
 }
 
@@ -143,7 +144,7 @@ func (at *site) followsMode(i plan.Item, old plan.Predecessor) bool {
 	case d.Unchosen():
 		return at.o.publishes() && old.Mode != i.Base.Mode
 	}
-	return d.YieldsToFile() && old.Mode == fs.FileMode(d.SourceMode)
+	return (d.YieldsToFile() || i.Base.Kept.Outweighs(d)) && old.Mode == fs.FileMode(d.SourceMode)
 }
 
 // stillLost reports whether a file belongs to this process only because that could not give it the kept owner.

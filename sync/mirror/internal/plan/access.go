@@ -23,7 +23,7 @@ func (k Kept) ModeFor(d Desired, has fs.FileMode) fs.FileMode {
 		return cmp.Or(setting, k.Mode, DefaultMode)
 	case setting != 0:
 		return Within(stored, setting)
-	case isPrivate(k.Mode) && d.YieldsToFile() && has != stored: // a chmod to the stored mode opens the file for good
+	case k.Outweighs(d) && has != stored: // a chmod to the stored mode opens the file for good
 		return Within(stored, k.Mode)
 	}
 	return stored
@@ -40,6 +40,23 @@ func isPrivate(mode fs.FileMode) bool { return filemode.Private(uint16(mode)) }
 func (d *Desired) YieldsToFile() bool {
 	stored := fs.FileMode(d.SourceMode)
 	return d.Setting == 0 && !d.KeepsMode && stored&othersRead != 0 && filemode.Of(stored, 0) == d.SourceMode
+}
+
+// Outweighs reports whether the kept mode is private, and the stored mode must not open the file.
+func (k Kept) Outweighs(d Desired) bool {
+	wasScript := k.Despite != 0 && k.Despite == fs.FileMode(d.SourceMode) && d.Setting == 0
+	return isPrivate(k.Mode) && (d.YieldsToFile() || wasScript)
+}
+
+// For returns k as it is recorded with the file of a version. A chmod -x or a commit stores 0644 too, but nobody has named that mode.
+func (k Kept) For(d Desired) Kept {
+	plain := fs.FileMode(d.SourceMode) &^ 0o111
+	outweighs := k.Outweighs(d)
+	k.Despite = 0
+	if outweighs && filemode.Of(plain, 0) == 0 {
+		k.Despite = plain
+	}
+	return k
 }
 
 // sheltersText reports whether the file of a template keeps a private mode that somebody has given it, such as root:app 0640. The group

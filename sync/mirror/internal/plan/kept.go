@@ -10,6 +10,8 @@ import (
 // of the mirror come first. With the zero value, each version is like a new file.
 type Kept struct {
 	Mode fs.FileMode `json:"mode,omitempty"` // 0: none
+	// Despite is the mode that a public script gets when it loses its x bits, if Mode has kept its file private; otherwise 0.
+	Despite fs.FileMode `json:"despite,omitempty"`
 
 	// The other fields are set only with Owned.
 	Owned   bool   `json:"owned,omitempty"`
@@ -46,11 +48,11 @@ func (d *Desired) Private() bool {
 func (k Kept) WithOwnerOf(old Predecessor) Kept {
 	switch {
 	case k.Owned && k.UID == old.UID:
-		return Kept{Mode: k.Mode, Owned: true, UID: old.UID, GID: old.GID, Doubted: k.Doubted}
+		return Kept{Mode: k.Mode, Despite: k.Despite, Owned: true, UID: old.UID, GID: old.GID, Doubted: k.Doubted}
 	case old.Makers == AnyUser:
 		return k
 	}
-	return Kept{Mode: k.Mode, Owned: true, UID: old.UID, GID: old.GID, Doubted: old.Makers == SomeUsers}
+	return Kept{Mode: k.Mode, Despite: k.Despite, Owned: true, UID: old.UID, GID: old.GID, Doubted: old.Makers == SomeUsers}
 }
 
 // WithModeOf returns k with the mode of a file. A file that anybody could have made can only narrow the default.
