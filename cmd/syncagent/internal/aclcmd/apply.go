@@ -59,7 +59,8 @@ func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, c
 	if err != nil {
 		return err
 	}
-	return applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) ([]byte, error) {
+	var closed []acl.Invitation
+	err = applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) ([]byte, error) {
 		if err := checkBase(p); err != nil {
 			return nil, err
 		}
@@ -80,7 +81,11 @@ func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, c
 				return nil, err
 			}
 		}
-		if p.now == nil || !isCopy(text, p.origin, p.now.Signed) {
+		completed, closed, err = p.closeWaysBack(ctx, env, completed, next)
+		if err != nil {
+			return nil, err
+		}
+		if p.now == nil || (len(closed) == 0 && !isCopy(text, p.origin, p.now.Signed)) { // the file has not seen those retirements
 			p.edition = new(edition.Of(text))
 		}
 		p.mayRepeat, err = p.needsNoSignature(ctx, env, next)
@@ -95,6 +100,10 @@ func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, c
 		}
 		return p.carryKeeps(ctx, env, text, completed, o.loss)
 	})
+	if err == nil {
+		reportClosed(env, closed, "a revoked host", o.adminKey, false)
+	}
+	return err
 }
 
 // needsNoSignature reports whether signing the text in force again would bring nothing. A new signature may be what the admin is after,

@@ -59,6 +59,10 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	completed, _, err = p.closeWaysBack(ctx, env, completed, next)
+	if err != nil {
+		return err
+	}
 	text, err = p.carryKeeps(ctx, env, text, completed, lossOptions{})
 	if err != nil {
 		return err

@@ -20,7 +20,11 @@ import (
 func guardServices(env *cli.Env, drop bool, next func(context.Context, *change) error) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
 		removed, unread := p.warnOfLostServices(ctx, env)
-		if unread != nil {
+		switch {
+		case unread == nil:
+		case !drop && p.removesUsedGroup(ctx, env):
+			p.risks = append(p.risks, unread.Error())
+		default:
 			env.Warn("%v", unread)
 		}
 		if len(removed) == 0 || drop {
@@ -35,6 +39,11 @@ func guardServices(env *cli.Env, drop bool, next func(context.Context, *change) 
 		return api.Errorf(codeWouldLose, "the services file still has services for %s, which this policy removes", strings.Join(removed, ", ")).
 			WithHint("%s\nto remove a group, first take it out of the services file, and apply that", hint)
 	}
+}
+
+// removesUsedGroup reports whether the text removes a group of hosts that stay members.
+func (p *change) removesUsedGroup(ctx context.Context, env *cli.Env) bool {
+	return slices.ContainsFunc(p.departures(ctx, env), func(d services.Departure) bool { return !p.next.HasGroup(d.Group) })
 }
 
 // lostService is a service of a group that hosts leave.

@@ -131,6 +131,9 @@ func (r *revocation) lockOut(ctx context.Context, env *cli.Env, admin *hostcmd.A
 		return err
 	}
 	err := applyAs(ctx, env, admin, guard, ofTextInForce(func(p *change) ([]byte, error) { return r.edit(ctx, env, p) }))
+	if r.dryRun {
+		err = cli.NeedsRead(err, "/")
+	}
 	if err != nil {
 		return err
 	}
@@ -159,6 +162,10 @@ func (r *revocation) edit(ctx context.Context, env *cli.Env, p *change) (_ []byt
 		return nil, err
 	}
 	p.distrusted, err = r.distrusted(ctx, env, p.now)
+	if err != nil {
+		return nil, err
+	}
+	text, err = withoutKeptAtLockout(ctx, env, text, p.distrusted)
 	if err != nil {
 		return nil, err
 	}

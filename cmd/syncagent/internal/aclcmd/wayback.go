@@ -46,6 +46,23 @@ func waysBack(ctx context.Context, env *cli.Env, p *cli.Policy, key record.Publi
 	})
 }
 
+// closeWaysBack retires the invitations by which the hosts could return that the `revoke` lines of a written text put out. Next is the
+// parsed text.
+func (p *change) closeWaysBack(ctx context.Context, env *cli.Env, text []byte, next *acl.File) (_ []byte, closed []acl.Invitation, err error) {
+	if p.now == nil {
+		return text, nil, nil
+	}
+	ways := map[record.PublicKey]bool{}
+	for _, id := range p.now.All.Lacks(next).Revoked {
+		for _, i := range waysBack(ctx, env, p.now, id.Key) {
+			ways[i.Key] = true
+		}
+	}
+	closed = slices.DeleteFunc(openInvitations(next), func(i acl.Invitation) bool { return !ways[i.Key] })
+	text, err = p.closeInvitations(ctx, env, text, closed)
+	return text, closed, err
+}
+
 // isHost reports whether a `peer` rule covers an identity, even if that is retired. Any other identity is a job or a person.
 func isHost(f *acl.File, alias string) bool {
 	return slices.ContainsFunc(f.Rules, func(r acl.Rule) bool {

@@ -72,6 +72,9 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 		return err
 	}
 	p, err := askPlan(ctx, env, network.ID, path, o.recursive)
+	if o.dryRun {
+		err = cli.NeedsRead(err, path)
+	}
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,8 @@ func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
 
 		s.hub.run("put", "/syncagent/services/@all", "damaged")
 		s.hub.try("hosts").expect(t, cli.ExitOK, "not known which hosts run the services")
-		sign("acl", "apply", edited("@all", "@rest")).expect(t, cli.ExitOK, "cannot tell which services.*@all: it is not signed")
+		const unread = "cannot tell which services.*@all: it is not signed"
+		sign("acl", "apply", edited("@all", "@rest")).expect(t, cli.ExitPrecondition, unread)
+		sign("acl", "apply", edited("@all", "@rest"), "-y").expect(t, cli.ExitOK, unread)
 	})
 }

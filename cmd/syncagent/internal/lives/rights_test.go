@@ -246,3 +246,33 @@ func TestDroppedVersionWithoutASuccessorLeavesAHostThatWasOff(t *testing.T) {
 		c.settle()
 	})
 }
+
+// Other hosts may still have or run a version that the admin's host has compacted since the lockout.
+func TestLateDropVoidsCompactedVersions(t *testing.T) {
+	testslow.Mark(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompany(t)
+		other, job := c.hire("other", "NAME /jobs rw"), c.hire("job", "NAME /jobs rw")
+		for _, a := range []author{other, job} {
+			c.depot.run("put", "/jobs/"+a.name, "first", "--key", a.file)
+			c.depot.run("put", "/jobs/"+a.name, "second", "--key", a.file)
+			c.acl("revoke", a.name, "--keep-all")
+		}
+		for _, h := range c.hosts {
+			h.stop()
+		}
+		time.Sleep(8 * day)
+		for _, h := range c.hosts {
+			h.start()
+		}
+		time.Sleep(2 * time.Hour)
+		c.depot.run("compact")
+		if left := c.depot.run("acl", "revoke", job.name, "--since", "30d").stdout; strings.Count(left, "/jobs/") != 1 {
+			t.Fatalf("the first version is not compacted:\n%s", left)
+		}
+		c.acl("revoke", job.name, "--drop")
+		if policy := c.policy(); strings.Count(policy, "\nkeep ") != 2 {
+			t.Errorf("only the two versions of the other key should stay:\n%s", policy)
+		}
+	})
+}

@@ -158,7 +158,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	if f.dryRun {
-		return previewMirror(ctx, env, m)
+		return cli.NeedsRead(previewMirror(ctx, env, m), prefix)
 	}
 	done := env.Busy("updating the files")
 	var missing error

@@ -91,7 +91,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	o.input.DryRun = o.dryRun || o.preview.Diff
 	found, err := writer.ChangesFrom(ctx, env, agent, prefix, o.from, o.input)
 	if err != nil {
-		return err
+		return o.explain(err, prefix)
 	}
 	prefix = found.Prefix
 	changes := found.List
@@ -100,7 +100,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return nil
 	}
 	if err := rollout.Check(ctx, env.Agent(), prefix, changes); err != nil {
-		return err
+		return o.explain(err, prefix)
 	}
 	if err := checkNamedHosts(ctx, env, o.Steps); err != nil {
 		return err
@@ -128,6 +128,14 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return mayNotWrite(prefix, err)
 	}
 	return takeSteps(ctx, env, agent, s, o.stepOptions)
+}
+
+// explain names the rule that a preview lacks.
+func (o *startOptions) explain(err error, prefix string) error {
+	if !o.input.DryRun {
+		return err
+	}
+	return cli.NeedsRead(err, prefix)
 }
 
 // checkNamedHosts refuses a step that names no member. Only the rollout itself can tell whether a member can take part.

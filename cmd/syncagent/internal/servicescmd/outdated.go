@@ -20,9 +20,9 @@ var parentLine = lazyregexp.New(`(?m)^# parent serial (\d{1,18})[ \t]*\r?(?:\n|\
 // maxComments is the room, in bytes, that an input has beyond services.MaxText for that line and the edition.
 const maxComments = 128
 
-// copyOf returns a signed file as it is shown for editing.
+// copyOf returns a signed file as it is shown for editing. Release 0.9.0 signs such a line with the copy that has it.
 func copyOf(s *services.Signed) []byte {
-	return fmt.Appendf(nil, "%s# parent serial %d\n", s.Text, s.Serial)
+	return fmt.Appendf(nil, "%s# parent serial %d\n", parentLine.ReplaceAllString(string(s.Text), ""), s.Serial)
 }
 
 // source is a text that somebody wrote, and what its comments say of where it comes from.

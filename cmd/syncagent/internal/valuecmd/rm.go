@@ -63,6 +63,9 @@ func runRm(ctx context.Context, env *cli.Env, args []string, o rmOptions) error 
 	} else {
 		err = removeOne(ctx, env, w, args[0], o)
 	}
+	if o.dryRun {
+		err = cli.NeedsRead(err, args[0])
+	}
 	if err != nil {
 		return err
 	}
