@@ -27,7 +27,7 @@ func TestTemplateInTheAgentFailsOnWhatItMayNotRead(t *testing.T) {
 				l.admit(h)
 				file := filepath.Join(l.dir, "out", "deny.conf")
 				must(t, os.MkdirAll(filepath.Dir(file), 0o755))
-				must(t, os.WriteFile(file, []byte("old"), 0o644))
+				must(t, os.WriteFile(file, []byte("old"), 0o600))
 				settings, err := os.ReadFile(h.config())
 				must(t, err)
 				settings = fmt.Appendf(settings, "\ntemplates: [{source: %s, destination: %s}]\n", l.newFile(c.template), file)
