@@ -43,12 +43,18 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 	for _, one := range s.current().list {
 		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot(), rendered: one.template != nil}
 		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
+		f.publishes = one.mode == string(mirror.ModePush)
 		files = append(files, f)
 	}
 	for _, f := range files {
-		if f.mirrored && (f.rollouts || !q.rollouts) {
-			all = slowest(all, stageOf(&f, q))
+		if !f.mirrored || (q.rollouts && !f.rollouts) {
+			continue
 		}
+		reached := stageOf(&f, q)
+		if f.publishes && reached.Stage == progress.StageNone { // the version is not its own, and will never reach its files
+			continue
+		}
+		all = slowest(all, reached)
 	}
 	return all
 }
@@ -60,6 +66,7 @@ type namedFile struct {
 	rollouts    bool
 	gate        *gateState // nil: none
 	rendered    bool       // by a template
+	publishes   bool       // in mode push
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.

@@ -78,7 +78,11 @@ func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []n
 		if followerComes || (f.mirrored && one.mayStillReport() && isAwaited()) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
-		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot(), one.status.GetMode() == api.ModeTemplate})
+		mode := one.status.GetMode()
+		all = append(all, namedFile{
+			fileState: f, name: one.shownAs, scope: one.scope(), rollouts: one.Rollouts, gate: one.gate.snapshot(),
+			rendered: mode == api.ModeTemplate, publishes: mode == string(mirror.ModePush),
+		})
 	}
 	return all
 }
