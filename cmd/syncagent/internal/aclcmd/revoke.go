@@ -417,7 +417,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	})
 	if slices.ContainsFunc(versions, func(e *apiv1.Entry) bool { return e.GetPath() == "" }) {
 		env.Warn("this host cannot read the versions marked (hidden), which may be live values")
-		env.Hint("review them on %s", fullReader(now))
+		env.Hint("review them on %s; there, only void or missing versions and the heartbeats of an invited host are hidden", fullReader(now))
 	}
 	if time.Since(after) < allVersions {
 		env.Warn("--keep FILE also voids older versions, which this list lacks; --since 3650d lists them too")
@@ -429,7 +429,12 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 		env.Note("%d versions by %s, which is revoked already: the policy keeps all of these", len(written), key)
 	default:
 		env.Note("%d versions by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", len(written), key)
-		env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", shell.Quote(key.String()))
+		if !now.File.Kept(key) {
+			env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", shell.Quote(key.String()))
+		}
+	}
+	if revokes(now.All, key) && now.File.Kept(key) { // see distrusted
+		env.Hint("`syncagent acl revoke %s --keep FILE` keeps the versions in FILE, and voids the others", shell.Quote(key.String()))
 	}
 	return nil
 }
