@@ -127,6 +127,9 @@ func ofTemplate(code string, m *apiv1.Mirror) string {
 	if code == alarmcode.OfMirrorState(m.GetState()) && m.GetPublicError() != "" {
 		return m.GetPublicError()
 	}
+	if code == alarmcode.ExpiryUnset { // the file is up to date
+		return "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"
+	}
 	if m.GetCause() == cause.Ended {
 		return "its service has ended, and has left a file with values that the policy no longer lets this host read"
 	}

@@ -24,6 +24,7 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 		{"mirror-incomplete", "no value at /public/a", "no value at /public/a"},
 		{"mirror-incomplete", "", general},
 		{"trigger-failed", "no value at /public/a", general},
+		{"expiry-unset", "", "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"},
 	} {
 		m := &apiv1.Mirror{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate, State: "incomplete", PublicError: c.public}
 		got := fleet.ForOthers(&apiv1.Alarm{Code: c.code, Subject: "motd", Message: `/t/motd:2: unexpected "hunter2"`}, []*apiv1.Mirror{m})
