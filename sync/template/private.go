@@ -26,8 +26,8 @@ func (s *Source) checkMode(used *Used) error {
 		if cause.Value == "" {
 			open = fmt.Sprintf("run `chmod a+r %s`", shell.Quote(cause.File))
 		}
-		return fmt.Errorf("%w: %s, and file_mode %04o would let every user read it. Use a private --file-mode, such as 0640 with --group; "+
-			"if everyone may read it, %s", ErrMode, cause, chosen, open)
+		return fmt.Errorf("%w: %s, and file_mode %04o would let every user read %s. Use a private --file-mode, such as 0640 with --group; "+
+			"if everyone may read it, %s", ErrMode, cause, chosen, s.o.Path, open)
 	}
 	if hasSecret || chosen != 0 || cause.Template == "" {
 		return nil
