@@ -84,6 +84,22 @@ func TestCheckThatNeverUsesTheVariableCostsNoCopy(t *testing.T) {
 	}
 }
 
+func TestEndOfAMirrorRemovesTheCopyOfAKilledCheck(t *testing.T) {
+	t.Parallel()
+	b := checkedBench(t, "true")
+	journalPath := b.mirror().journalPath
+	t.Cleanup(func() { check.RemoveScratches(journalPath) })
+	for _, dir := range check.Copies(journalPath) {
+		must(t, os.MkdirAll(dir, 0o700))
+	}
+	must(t, EndClaim(b.state, "", b.dir))
+	for _, dir := range check.Copies(journalPath) {
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s is left", dir)
+		}
+	}
+}
+
 func TestCheckOfTheVariableOnANearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ check, want string }{

@@ -145,6 +145,9 @@ func TestRefusedFileIsLiveOnlyOnce(t *testing.T) {
 			}
 			b.expectRefusal()
 		}
+		if why := b.m.Status().LastError; !strings.Contains(why, whyNoRetry) || strings.Contains(why, whyExcused) {
+			b.t.Errorf("the status does not say what to do: %s", why)
+		}
 		b.src.write(put("/p/a", "bad")) // to put it again is to ask for another try
 		if runs := b.took(time.Minute); !slices.Contains(runs, "check bad") {
 			b.t.Errorf("ran %q", runs)

@@ -16,6 +16,12 @@ import (
 //   - The settings are on trial. The check may need the files of another service, for which the trial waits only seconds.
 //   - To call Once is to ask for another try.
 
+// The ends of the reason for such a refusal. The second one follows the first.
+const (
+	whyNoRetry = "; the change is tried again only if you put one of its values again"
+	whyExcused = ", or when the check stops failing with the files before it"
+)
+
 // liveRefusalFile has a liveRefusal. It is no part of the journal, because earlier releases refuse a journal with an unknown field.
 const liveRefusalFile = ".refused"
 
@@ -38,19 +44,21 @@ func (c *checker) tookBack(ctx context.Context) error {
 	}
 	refusal := c.refusal
 	excused := c.commands.checkLive(ctx, nil).Err != nil
-	mayRetry := excused || c.commands.settings.undecided()
-	if !mayRetry || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	refusal.Why += whyNoRetry
 	if excused {
-		refusal.Why += "; it fails with the files before it too, and the change is tried again when that ends"
-		c.commands.refused(refusal.Why, c.output)
+		refusal.Why += whyExcused
 	}
-	text, _ := json.Marshal(liveRefusal{Change: c.nameOf(refusal), Why: refusal.Why, Excused: excused}) // strings always have an encoding
-	if err := c.state.WriteFile(liveRefusalFile, text); err != nil {
-		return err
+	refusal.Retry = excused || c.commands.settings.undecided()
+	if refusal.Retry {
+		text, _ := json.Marshal(liveRefusal{Change: c.nameOf(refusal), Why: refusal.Why, Excused: excused}) // strings always have an encoding
+		if err := c.state.WriteFile(liveRefusalFile, text); err != nil {
+			return err
+		}
 	}
-	refusal.Retry = true
+	c.commands.refused(refusal.Why, c.output)
 	return c.stepper.Refuse(refusal, journal.Record{})
 }
 

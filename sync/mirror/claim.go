@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/rootdir"
@@ -41,6 +42,7 @@ func ClaimAt(target string) Claim {
 // a generation of swap; see Single. A directory that the mirror has made and never filled is removed.
 func EndClaim(stateDir, source, target string) error {
 	journalPath := statedir.JournalPath(stateDir, filepath.Clean(target))
+	check.RemoveScratches(journalPath) // a check that was killed has left a copy of the files
 	j, err := journal.Peek(fsys.OS{}, journalPath)
 	if err != nil {
 		return err
