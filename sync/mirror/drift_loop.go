@@ -66,12 +66,18 @@ func (g *loopGuard) leaves(i plan.Item) bool {
 		}
 		return false
 	}
-	file := i.OnDisk
+	file, in := i.OnDisk, g.dir.files()
+	if g.dir.hasLive() && !g.dir.isLink(layout.First(i.Path)) { // sed -i replaces the link of a swap, and not the file behind it
+		in = g.dir.top
+		if info, err := in.Lstat(i.Path); err == nil {
+			file.Fingerprint = tree.FingerprintOf(info)
+		}
+	}
 	stamp := fmt.Sprint(file.Kind, file.Fingerprint.Inode, file.Size, file.Mode, file.Fingerprint.ModTime)
 	if stamp == l.stamp {
 		return l.ended()
 	}
-	run := g.runThatChanged(i)
+	run := g.runThatChanged(in, i.Path)
 	if run.IsZero() {
 		delete(g.files, i.Path)
 		return false
@@ -85,12 +91,11 @@ func (g *loopGuard) leaves(i plan.Item) bool {
 }
 
 // runThatChanged returns when the run of a command began during which a file was changed; zero: none was running.
-func (g *loopGuard) runThatChanged(i plan.Item) time.Time {
-	path := i.Path
-	info, err := g.dir.files().Lstat(path)
+func (g *loopGuard) runThatChanged(in *tree.Tree, path string) time.Time {
+	info, err := in.Lstat(path)
 	for err != nil && path != "." { // only its directory knows when a file was removed
 		path = layout.Parent(path)
-		info, err = g.dir.files().Lstat(path)
+		info, err = in.Lstat(path)
 	}
 	if err != nil {
 		return time.Time{}

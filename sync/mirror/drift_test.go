@@ -40,14 +40,17 @@ func TestUndoneEditIsLogged(t *testing.T) {
 
 func TestFileThatACommandKeepsChangingIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"cp map map.db", "chmod 600 map.db", "rm -f map.db"} {
+	for command, swap := range map[string]Swap{
+		"cp map map.db": SwapFiles, "chmod 600 map.db": SwapFiles, "rm -f map.db": SwapFiles,
+		"cat map > map.db": SwapDirectory, "sed -i s/1/2/ map.db": SwapDirectory,
+	} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
 			runs := filepath.Join(t.TempDir(), "runs")
 			b.src.write(put("/p/map", "2"), put("/p/map.db", "1"))
 			b.opt.Trial = shell("cd '" + b.dir + "' && " + command + " && echo >> '" + runs + "'")
-			b.opt.Recheck = 200 * time.Millisecond
+			b.opt.Swap, b.opt.Recheck = swap, 200*time.Millisecond
 			for _, when := range []string{"at first", "after a restart"} {
 				m := b.mirror()
 				stop := b.start(m)
@@ -60,7 +63,7 @@ func TestFileThatACommandKeepsChangingIsLeftAlone(t *testing.T) {
 			b.opt.Trial = []string{"true"}
 			b.write("map.db", "by hand")
 			b.mustOnce()
-			b.expect(map[string]string{"map": "2", "map.db": "1"})
+			b.expectSeen(map[string]string{"map": "2", "map.db": "1"})
 		})
 	}
 }
