@@ -20,6 +20,14 @@ func readTemplates(r *reader) {
 		example{begins: "syncagent render", on: "web2", before: "web2: syncagent put /app/port 5432; echo 'port={{ key \"app/port\" }}' >app.tmpl", then: "web2: grep port=5432 /etc/app.conf"},
 		example{begins: "syncagent acl show", on: "admin"},
 		r.entry("  templates:\n    - {name: workers"),
+		example{
+			begins: `{{ with key "access"`, on: "web2", saveAs: "access.tmpl", before: `web2: syncagent put /app/access '{"blocked":["10.0.0.9"]}'`,
+			then: "web2: syncagent render access.tmpl --prefix /app | grep -cE 'listen 443;|deny 10.0.0.9;' | grep -x 2",
+		},
+		example{
+			begins: "DB_PASSWORD=", on: "web2", saveAs: "env.tmpl", before: `web2: syncagent put /app/db/password "it's"`,
+			then: `web2: syncagent render env.tmpl env --prefix /app && . ./env && test "$DB_PASSWORD" = "it's"`,
+		},
 	)
 	r.addEntriesAsLinked()
 	r.each(onEach("web1 web3", "grep 'workers = 4' /etc/workers.conf")+`web2: grep 'workers = 16' /etc/workers.conf
