@@ -62,7 +62,7 @@ func TestRowsOfReplacedChains(t *testing.T) {
 		shared.Store(chains)
 		var blocks []*record.Block
 		for number := range 80 {
-			turn := &Turn{chains: chains, rows: disk.NewRows()}
+			turn := &Turn{loop: &Loop{}, chains: chains, rows: disk.NewRows()}
 			b := randomBlock(rng, blocks)
 			id := chain.Of(b)
 			mark := chains.Marks[id]
