@@ -38,7 +38,7 @@ func profile(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintln(w, p.Name())
 		}
 	case "cmdline":
-		fmt.Fprint(w, strings.Join(os.Args, "\x00"))
+		fmt.Fprint(w, strings.Join(os.Args, "\x00")) //nolint:gosec // the answer is plain text
 	case "profile":
 		err = recordFor(w, r, "30", pprof.StartCPUProfile, pprof.StopCPUProfile)
 	case "trace":

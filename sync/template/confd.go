@@ -90,7 +90,7 @@ func (r *run) getv(key string, fallback ...string) (string, error) {
 func (r *run) lookUp(key string) (Value, bool, error) {
 	_, invalid := r.pathOf(key)
 	if key == "" || invalid != nil {
-		return Value{}, false, nil
+		return Value{}, false, nil //nolint:nilerr // no value has such a path
 	}
 	return r.get(key)
 }

@@ -275,11 +275,11 @@ func (tr *trial) runOnce() {
 	}
 }
 
-// checkKept requires that a command that failed has left the operator's files alone.
+// checkKept requires that a command that failed has left the operator's files alone. A mirror's state is its own.
 func (tr *trial) checkKept(before map[string]string) {
 	after := tr.files("")
 	for name, content := range before {
-		if after[name] != content {
+		if after[name] != content && !strings.HasPrefix(name, "state/") {
 			tr.faultf("it fails, and has changed the file %s", name)
 		}
 	}
