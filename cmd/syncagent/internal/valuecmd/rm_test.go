@@ -93,7 +93,7 @@ func TestRemoveTreeKeepsNoPathsInMemory(t *testing.T) {
 	env := cliOf(t, agent)
 	env.Timeout = time.Minute
 	before := clitest.LiveHeap()
-	err := runRm(t.Context(), env, []string{"/many"}, rmOptions{recursive: true, yes: true, Options: writer.Options{Wait: "all"}})
+	err := runRm(t.Context(), env, []string{"/many"}, rmOptions{recursive: true, yes: true, Options: writer.Options{Wait: "all", Stage: "stored"}})
 	if err != nil {
 		t.Fatal(err)
 	}
