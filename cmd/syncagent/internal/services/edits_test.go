@@ -74,6 +74,9 @@ func (s state) with(services []service) state {
 	files := maps.Clone(s.files)
 	for _, old := range s.services {
 		delete(files, fmt.Sprintf("%d/ttl%d", old.dir, old.prefix))
+		if slices.ContainsFunc(services, func(next service) bool { return next.dir == old.dir }) { // with another prefix, it removes the old files
+			delete(files, fmt.Sprintf("%d/only%d", old.dir, old.prefix))
+		}
 	}
 	for _, next := range services {
 		for name, text := range valuesOf(next.prefix) {
