@@ -61,5 +61,5 @@ jobs:
         env:
           KEY: ${{ secrets.KEY }}
         run: |
-          syncagent import sites /config/nginx/sites-enabled --delete --wait all \
+          syncagent import sites /config/nginx/sites-enabled --delete --wait all --for triggered \
             --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY)
