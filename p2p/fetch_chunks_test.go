@@ -88,7 +88,7 @@ func TestG10_UnknownFramesAreNoAnswer(t *testing.T) {
 		givenUp := make(chan struct{}, 1)
 		x.host.SetStreamHandler(protoEntry, func(s network.Stream) {
 			f := codec.NewConn(s, nil)
-			err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode())
+			err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode())
 			for err == nil {
 				time.Sleep(limits.Stall / 10)
 				err = f.Write(99)

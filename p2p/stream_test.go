@@ -43,7 +43,7 @@ func TestOtherNetworkIsRefused(t *testing.T) {
 }
 
 func TestG10_GarbageOnEveryStream(t *testing.T) {
-	good := (&codec.Hello{Network: testNetwork}).Encode()
+	good := (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode()
 	frame := func(kind byte, payload []byte) []byte {
 		return append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload))), payload...)
 	}
@@ -64,7 +64,7 @@ func TestG10_GarbageOnEveryStream(t *testing.T) {
 		append(frame(codec.FrameHello, good), random...),
 		frame(codec.FrameHello, good), // and then silence
 		append(frame(codec.FrameHello, good), frame(codec.FrameHello, good)...),
-		frame(codec.FrameHello, (&codec.Hello{Network: testNetwork, Record: random}).Encode()),
+		frame(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat, Record: random}).Encode()),
 	}
 	for kind := range byte(64) {
 		for _, payload := range [][]byte{random, nil, bomb, codec.Compress(random)} {

@@ -129,7 +129,7 @@ func TestStalledPeerIsPassedBy(t *testing.T) {
 		pulled := make(chan struct{}, 16)
 		c.SetStreamHandler(protoSync, func(s network.Stream) {
 			f := codec.NewConn(s, nil)
-			err := errors.Join(f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()), f.Write(codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode()))
+			err := errors.Join(f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode()), f.Write(codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode()))
 			for err == nil {
 				var kind byte
 				kind, _, err = f.Read(time.Minute)

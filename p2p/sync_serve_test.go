@@ -156,7 +156,7 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 	pushed := make(chan struct{}, 64)
 	for _, proto := range []protocol.ID{protoSync, protoEntry, protoPolicy} {
 		x.SetStreamHandler(proto, func(st network.Stream) {
-			if codec.NewConn(st, nil).Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()) == nil {
+			if codec.NewConn(st, nil).Write(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode()) == nil {
 				if proto == protoEntry {
 					pushed <- struct{}{}
 				}
@@ -173,7 +173,7 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 		t.Cleanup(func() { _ = st.Reset() })
 		go trickle(st)
 		f := codec.NewConn(st, nil)
-		if err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()); err != nil {
+		if err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode()); err != nil {
 			t.Fatal(err)
 		}
 		if err := f.Write(kind, payload); err != nil {

@@ -129,6 +129,9 @@ func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withHosts(t, func(w *world) {
+				for _, h := range w.hosts {
+					h.keeps = true // a list of renewed values that has made no choice raises an alarm
+				}
 				d := deployment{world: w, every: 14 * time.Second, deletes: name == "site", refusals: 2}
 				d.start("10s")
 				d.replace(2, 4)

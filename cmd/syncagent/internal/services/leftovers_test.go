@@ -77,7 +77,7 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 		return ""
 	})
 	// The file keeps a secret that the template no longer reads.
-	f.do("put", "/t/password", "refused", "--wait", "all")
+	f.do("put", "/t/password", "refused", "--wait", "all", "--for", "stored")
 	f.eventually(func() string {
 		_, unchecked := os.Stat(b.dir + "/refused")
 		if text, _ := os.ReadFile(b.dir + "/out/password"); unchecked != nil || string(text) == "refused" {
