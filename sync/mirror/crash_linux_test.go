@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -134,6 +135,8 @@ func (c *crashCase) mirror(t *testing.T, src *fakeSource, d *crashDisk) *Mirror 
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A check's directory is on the real disk, and is named after the journal. Tests that run side by side must not share it.
+	m.journalPath = fmt.Sprintf("/m/state/out-%d-%x.journal", os.Getpid(), crc32.ChecksumIEEE([]byte(t.Name())))
 	d.apart = c.apart || stateIsApart()
 	m.disk, m.settle, m.grace, m.run = d, 0, 0, trueOrFalse
 	if c.noView {
