@@ -19,8 +19,8 @@ const (
 	clockPeers = 3 // fewer clocks prove nothing about ours, unless they agree
 )
 
-// clockOff decides whether this agent's clock is to be blamed: it is far from that of most of at least three connected
-// peers, or from that of two that agree. Skews are theirs minus ours. What was found stays as long as nobody is there who tells otherwise.
+// clockOff decides whether this agent's clock is wrong. It is if most of three or more connected peers are far from it, or if two
+// such peers agree with each other. Skews are their time minus ours. The last verdict, was, stays until a peer contradicts it.
 func clockOff(was bool, skews []time.Duration) bool {
 	far := 0
 	for _, s := range skews {

@@ -56,7 +56,7 @@ func (c Config) Render() []byte {
 	return out.Bytes()
 }
 
-// yaml returns what stands behind the colon of a setting. Of mirrors and the like it has the settings that cannot be left out.
+// yaml returns the text after the colon of a setting. For a list such as mirrors, each entry has only the settings that it needs.
 func (s setting) yaml() string {
 	if s.isText() || s.value.Len() == 0 {
 		return " " + s.text() + "\n"
