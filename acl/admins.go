@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Errors of Admins.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // large makes a text of 10,000 rules with paths of up to four segments for 1,000 identities in 50 groups.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Compile makes the policy that judges. Rules and names come from the text in force alone. A revoke line counts in every text,

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // RightChange is what somebody may do under one policy and not under another, at a prefix and below.

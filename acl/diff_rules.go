@@ -3,7 +3,7 @@ package acl
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file finds the prefixes at which the rules of two policies differ for a subject. It compares the rules of a group once, not once

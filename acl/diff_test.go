@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // diffOfAll is Diff by its definition: it asks about every subject at every prefix.

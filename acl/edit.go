@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // InitialPolicy returns the first text of a network, unsigned: one host, and rules under which every admitted host

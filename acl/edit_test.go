@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestInitialPolicy(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestRulesAt(t *testing.T) {

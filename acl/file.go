@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Limits of a policy text, protocol constants: all agents must agree on what a valid text is.

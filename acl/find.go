@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file finds the host that a user's word means. The full name of an invited host is its plain name and the end of its key.

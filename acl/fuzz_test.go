@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // FuzzParse looks for crashes, and for edits and signatures that a valid text does not survive.

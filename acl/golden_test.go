@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // The formats are frozen: what these files hold must stay readable, and must come out the same.

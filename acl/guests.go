@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Hosts that came by invitations are judged as if the text had lines for them. All hosts that ever came stay in the list, as what they

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 )
 

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

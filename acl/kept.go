@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Keep lines name only the versions that the admin's host knows. Another host may still run an older one, behind a stopped change or

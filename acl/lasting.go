@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Lasting holds the lines of a text that record a fact and not a rule: revocations, retirements and kept versions. They survive a

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ErrTooManyKeeps is wrapped when a text would keep more versions than MaxKeeps.

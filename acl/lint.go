@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
+	"syncagent/internal/usertext"
 )
 
 // Lint returns what an admin should know about a valid text before signing it: the warnings of the parser, and what the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // model judges by reading the lines again for each question, without tags, groups by number, or any other cleverness.

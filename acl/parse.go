@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Parse reads a policy text. Signature lines at its end are left out of account: ParseSigned reads them.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A key that is replaced loses its name, and with it the rules that allowed its writes. So it gets write rules of its own, its past rules:

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const permanentRule = "invite-web /.sys/invite/permanent write\n"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // Policy judges. Compile makes it from the text in force. It never changes, is safe for concurrent use, and denies

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const example = `

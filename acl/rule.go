@@ -3,7 +3,7 @@ package acl
 import (
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // selfSegment stands for the alias of the identity that is judged.

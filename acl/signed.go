@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"time"
 	"unicode"
 
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
+	"syncagent/internal/usertext"
 )
 
 // Limits of a join token.

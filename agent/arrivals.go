@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // watchedStore is the store as the network sees it. It calls arrived whenever a sync or a fetch has stored something new.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/agent/agenttest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestFirstHostWithAnEmptiedDataDirIsNew(t *testing.T) {

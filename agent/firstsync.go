@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // catchUpWait is how long the start of a host that is not new waits for what others wrote while it was down.

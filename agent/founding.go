@@ -8,7 +8,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/keys"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A bootstrap host without data cannot tell a new network from one whose members are out of reach. If it founded a second one, its

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

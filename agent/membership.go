@@ -12,11 +12,11 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/fleet"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // checkMembership raises an alarm when the policy in force, which may be nil, does not let this host replicate: nobody else

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/agent/agenttest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syncagent/agent/agenttest"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 func TestG6_ReplacedKeyCannotBackdateAWrite(t *testing.T) {

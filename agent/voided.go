@@ -16,9 +16,9 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/record"
 )
 
 const (

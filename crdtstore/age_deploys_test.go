@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/aged"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

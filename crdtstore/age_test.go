@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/aged"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // aheadOf is how far a version of a host is dated ahead of the clock of the others.

@@ -10,7 +10,7 @@ import (
 	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/compact"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG7_AttacksByAsking(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG6_AttacksByPolicies(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // attackWorld is an honest agent, a, with what the rows of attacks have at hand. Mallory is a member with its own

@@ -13,7 +13,7 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

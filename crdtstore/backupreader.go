@@ -19,7 +19,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/audit"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ErrBackup means that a file is not a backup, or not a complete one.

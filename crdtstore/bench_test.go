@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // BenchmarkPut is a durable put of 100 bytes to a new path: it returns after the fsync.

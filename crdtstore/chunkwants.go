@@ -9,7 +9,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/contents"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ChunkWants returns up to limit chunks to ask a peer for now. The peer may read all of them. While the disk is nearly

@@ -2,7 +2,7 @@ package crdtstore
 
 import (
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Confirmed returns the versions of a path that have a record.Confirmation.

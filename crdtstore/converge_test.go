@@ -10,7 +10,7 @@ import (
 
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG2_ConvergenceWhateverTheOrder(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file lists the versions of which this host may have the last copy, with the members to ask about each. Holding is the answer

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func (nd *node) listed(list func(context.Context, func(Copy) error) error) (copies []Copy) {

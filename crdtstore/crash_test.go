@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var errPower = errors.New("power cut")

@@ -6,8 +6,8 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // Readers meet two kinds of damage. A damaged entry is one missing value: it is fetched again, and lists go on past it

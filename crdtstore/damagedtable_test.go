@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // unverifiable are rows with damage that no read reports.

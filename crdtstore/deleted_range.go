@@ -3,7 +3,7 @@ package crdtstore
 import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // DeletedBetween is Deleted for the paths from first to last, in the order of their bytes. The bounds count, and need not be valid

@@ -9,7 +9,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/compact"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // The eraser drops the entries that accepted orders end, unless a mirror of this host needs them. It is no part of a turn, because it

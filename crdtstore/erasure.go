@@ -8,8 +8,8 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // This file takes orders to erase, and says how far they are carried out. erasureplan.go finds their items, and eraser.go and purge.go do

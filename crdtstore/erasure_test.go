@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // leaked marks the values that these tests erase.

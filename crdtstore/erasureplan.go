@@ -11,8 +11,8 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // rolloutFiles is the directory of a rollout that has its copies of values.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/internal/fault"
 )
 
 // failpoints returns the named steps of this package.

@@ -3,7 +3,7 @@ package crdtstore
 import (
 	"context"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Unsynced reports whether Options.FirstSync is pending.

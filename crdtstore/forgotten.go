@@ -6,7 +6,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A compaction removes versions without a trace, on all hosts. So the lack of a version proves nothing about a past moment, unless every

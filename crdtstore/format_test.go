@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestNewerFormatStopsWrites holds that an agent which does not know the format of its network reads and takes what

@@ -10,7 +10,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestFullDiskRefusesWhatComesFromOutside holds that a store without room refuses writes and is read; that one with a little

@@ -10,7 +10,7 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Gaps is what a list of this agent lacks, compared with a host that has all rights, all history and every value whose write is known

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // signedAs returns a policy with this serial and these handovers, in which a may write.

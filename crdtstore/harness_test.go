@@ -20,7 +20,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // testNet is a network of stores without a wire: tests carry blocks and entries themselves.

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // history is a random run of stores with different rights, beside a plain model that knows everything.

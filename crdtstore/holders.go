@@ -1,6 +1,6 @@
 package crdtstore
 
-import "syncagent/crdtstore/record"
+import "syncagent/internal/record"
 
 // EntryHolders returns members that are not connected and may hold an entry that the connected ones do not bring. If many entries
 // are missing, each call covers a part of them.

@@ -6,7 +6,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Holds reports whether the write that the version names is here, ready and on disk: its block is stored, and all its

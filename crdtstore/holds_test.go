@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestHolds holds that a write counts as held on an agent only when all of it is there.

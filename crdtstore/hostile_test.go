@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

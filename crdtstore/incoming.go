@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/missing"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Incoming is a large value that is on its way to this agent, or was until lately. At most one of its flags is set.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // expectIncoming compares the large values below /site, while the node is connected to one other, which may be nil.

@@ -10,9 +10,9 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

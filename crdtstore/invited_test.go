@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // inviting makes a policy with an invitation for so many hosts, until 30 days after the clocks of the tests begin.

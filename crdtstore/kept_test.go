@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // wantHeld looks at the row, since a read also hides what is held and not allowed.

@@ -5,7 +5,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A version has lapsed if it is void only because its author has lost the right. No read shows it. But nobody has called it stolen, so

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // largeValue makes n bytes that a seed determines.

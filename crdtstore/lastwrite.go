@@ -2,7 +2,7 @@ package crdtstore
 
 import (
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // LastWriteBy returns the newest version that an author has written at a path, whether or not it is shown; zero if this agent knows of

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // learnStop pulls the last heartbeat of a host that has left. A store judges heartbeats one turn after they have arrived.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 func (nd *node) snapshot() *Snapshot {

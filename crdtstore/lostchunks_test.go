@@ -13,7 +13,7 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // twoWithALargeValue returns two hosts that both hold a value of so many chunks at /p/x.

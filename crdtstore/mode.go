@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // A put without a mode keeps that of its path. The mode is part of the value, so a host that may only write does not have it, not even

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // mode returns the mode that a path shows, in octal.

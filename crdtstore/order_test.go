@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestBlocksAreSentInAscendingHeight holds that a sync takes turns between chains: older agents need a block's links before it.

@@ -10,8 +10,8 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // These tests are about which orders to erase a store plans, publishes, accepts and keeps.

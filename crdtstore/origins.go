@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Origins returns, by the ID of their writes, the agents by which versions came into the network: each publishes what people

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Outcome is the reason why a path does not show a certain version.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Why a path shows less than before can be told: others deleted or replaced it, the policy took the right to read it, its

@@ -9,7 +9,7 @@ import (
 
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // OwnWrites calls fn for the writes that this host made or relayed, the last first, until fn returns false. It gives the path, version

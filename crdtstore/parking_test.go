@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestChainWithoutItsRootIsAskedForOnce brings a long chain of which the first block is missing, in one go: all of it is

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestLargeWriteIsNotPassedOverForEver: a batch that fills a turn by itself gets one, while blocks of others come without

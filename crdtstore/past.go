@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Deleted calls fn for every path that prefix covers and that no longer shows anything, with the version that deleted it or

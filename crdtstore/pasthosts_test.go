@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestPastHostsAreJudgedTogether: a new host gets the chains of many invited hosts from one peer, in the order in which they began. Each

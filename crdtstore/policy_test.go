@@ -11,7 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // successor returns the open policy with a further line, as a command makes it on a node. It merges no fork.

@@ -10,7 +10,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // PathChange is what another policy would change at one path.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // preview returns what a policy of these lines would change at a node, one string a path.

@@ -15,9 +15,9 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // purgeReasons returns the reasons of purgeState for some paths.

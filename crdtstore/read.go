@@ -11,8 +11,8 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // Snapshot is one state of the view: everything read through it belongs together. It must be closed soon, since it

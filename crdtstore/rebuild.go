@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/mend"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/fault"
 )
 
 // A store that cannot be read is rebuilt beside it: disk.Recover copies the rows that are left, and package mend makes a store of

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestRebuildGoesOnAfterACrash holds that a rebuild that an earlier release began loses nothing of the damaged store.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // writeAhead has a write, add and delete with a clock that is two days ahead, and lets the others fetch that.

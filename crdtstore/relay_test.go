@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // clientWrite signs a write of one path as a client would.

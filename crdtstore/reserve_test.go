@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // withReserve restarts a node with a reserve of so many percent of the free space.

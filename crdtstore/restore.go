@@ -16,11 +16,11 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/audit"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/fault"
+	"syncagent/internal/record"
 )
 
 // ErrNotEmpty means that the directory to restore to is not empty.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // restoration is what became of a backup.

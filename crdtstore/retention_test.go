@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // SECURITY.md: the thief cannot push the last good version out of the history, even by backdating.

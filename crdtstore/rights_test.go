@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG6_UnauthorisedWriteIsNeverVisible(t *testing.T) {

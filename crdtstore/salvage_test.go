@@ -17,7 +17,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/disk/disktest"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestG5_ReadinessSpreads holds that a write becomes ready in the turn that settles its last slot, however many writes

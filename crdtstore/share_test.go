@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A peer that brings many blocks holds up neither one that brings few nor the writes of this host: all get a share of the

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestEntryOfTwoWritesIsKeptForEither: who may write a path can sign somebody else's entry again, and have the copy

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // flipBit flips one bit on the disk of a host. Before it meets anybody, the host has to show all that it showed, but for one value that

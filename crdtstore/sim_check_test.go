@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/schema/schematest"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // noteAcknowledged notes in the model that a write is promised.

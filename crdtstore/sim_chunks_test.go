@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Large values in the simulation: uploads before a write, chunks on their way, and the file work after every turn.

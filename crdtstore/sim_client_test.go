@@ -1,7 +1,7 @@
 package crdtstore
 
 import (
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simClients is how many clients there are that sign their own writes.

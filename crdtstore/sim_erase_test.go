@@ -8,8 +8,8 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // Erasures in the simulation. The model of a storm takes from a host only which orders it has accepted, and reads them by the

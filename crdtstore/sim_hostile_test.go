@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simKey returns the key of a host by its number.

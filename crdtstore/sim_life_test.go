@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A life is a year or two of a small network, as its users know it: they write, and hosts compact, crash, are cut off, are revoked, get

@@ -3,7 +3,7 @@ package crdtstore
 import (
 	"bytes"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // The model of a storm knows everything that was ever written and every policy, and computes the view from the sentences of

@@ -3,7 +3,7 @@ package crdtstore
 import (
 	"container/heap"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simMsg is a message under way.

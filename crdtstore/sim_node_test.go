@@ -16,7 +16,7 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simNode is a host: a disk, and while it is up a store whose turns the simulator makes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // receive handles one message.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simPolicy is a policy as its admin meant it: rights by identity and path.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // simWatcher is a client that keeps a copy of what it was told, and resumes with its cursor.

@@ -8,7 +8,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // handOver asks another host about the values that this one may no longer read, and erases those that it confirms, as an agent does.

@@ -13,7 +13,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // StrandedValue is a live value that may be on no member under another policy. A host that may no longer read a value keeps it for

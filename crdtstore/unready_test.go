@@ -9,7 +9,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // hoard makes blocks of b, each of 200 slots of these paths, where * is the number of the write, and returns them with the

@@ -12,7 +12,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestStoreOfAnEarlierVersionIsUpgraded holds that the rows of heads of earlier versions become ours in one commit, also after

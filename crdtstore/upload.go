@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

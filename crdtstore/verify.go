@@ -11,9 +11,9 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // VoidedVersion is a version that is due and allowed now, and that another policy would not allow.

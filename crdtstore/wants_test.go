@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestRefusalIsABackOff: the only host that has an entry is behind with the policy by which another may read it, and says

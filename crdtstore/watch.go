@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // WatchOptions say what to watch.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A turn looks at the highest slots of a path. These tests hold that what it shows may lie below all of them.

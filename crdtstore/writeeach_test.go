@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestWriteEachAnswersEveryWriteAlone(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // departures has the last sign of each member whose connection has ended since this agent started, other than by agreement

@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
+	"syncagent/internal/record"
 )
 
 // slowClockReplica finds every admission dated two days ahead.

@@ -14,11 +14,11 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/dial"
 )

@@ -16,10 +16,10 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/internal/nethost"
 )

@@ -6,7 +6,7 @@ import (
 
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // joinMembers is how many other members a token names. Each host that joins with it stays connected to all of them.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/nethost"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // BenchmarkCatchUp measures how long an empty member takes to fetch all blocks of another one. The store of the tests is a map.

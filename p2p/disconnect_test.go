@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/test/wire"
 )
 

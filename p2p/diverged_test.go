@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 )
 

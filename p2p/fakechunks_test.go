@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // fakeChunks is the part of fakeReplica that holds and wants chunks.

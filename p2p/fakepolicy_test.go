@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // fakePolicy is a simple policy: members, and prefixes that only some of them may read.

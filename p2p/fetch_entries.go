@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"

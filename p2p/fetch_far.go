@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/limits"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // A boot waits for the value, but an idle host must not wake ten times a second.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -14,8 +14,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/p2p/limits"
 )
 

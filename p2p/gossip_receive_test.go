@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	dto "github.com/prometheus/client_model/go"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestMemberIsHeardOnlyByAnAnswer(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/logburst"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/nethost"
 )
 

@@ -20,12 +20,12 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/mesh"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"

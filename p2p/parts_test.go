@@ -15,10 +15,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"

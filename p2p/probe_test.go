@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 )
 
 // TestAnnounceByQUIC holds that an agent announces a QUIC address though its configuration cannot know its peer ID.

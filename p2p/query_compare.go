@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 	"syncagent/p2p/internal/codec"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/p2p/limits"
 )
 

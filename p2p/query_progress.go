@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 )
 

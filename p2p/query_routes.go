@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // routeTable holds the ways to members that are not connected. Searches fill it, and a stream that cannot be opened removes its way.

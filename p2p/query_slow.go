@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/p2p/limits"
 )
 

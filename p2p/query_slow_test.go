@@ -8,8 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

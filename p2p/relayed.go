@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p/limits"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 )
 
 const (

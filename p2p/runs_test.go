@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/p2p/internal/codec"
 	"syncagent/test/wire"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // sessionTable holds the sessions of the connected peers. Only Node adds and removes them, under Node.mu; the parts look them up. It

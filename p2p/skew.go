@@ -5,7 +5,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var started = time.Now()

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // PeerStatus is what the node knows of a peer.

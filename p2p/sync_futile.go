@@ -3,7 +3,7 @@ package p2p
 import (
 	"sync"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // futileSyncs has PeerStatus.FutileSyncs of each member. It is not in the session, because a line that keeps breaking ends that each time.

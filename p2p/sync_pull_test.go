@@ -17,7 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"

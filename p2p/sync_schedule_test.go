@@ -12,9 +12,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/p2p/internal/codec"
 )

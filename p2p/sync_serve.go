@@ -3,7 +3,7 @@ package p2p
 import (
 	"context"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 )
 

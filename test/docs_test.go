@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // documents are the texts that users and newcomers read.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // ParseDuration is usertext.Duration.

@@ -30,11 +30,11 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/kv"
 	"syncagent/agent/keys"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/interrupt"
+	"syncagent/internal/record"
 )
 
 // Omission is a value that the agent showed, and that a restore does not show.

@@ -15,12 +15,12 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/server/listen"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 	"syncagent/internal/secret"
 	"syncagent/internal/shell"
+	"syncagent/internal/usertext"
 	"syncagent/sync/trigger"
 )
 

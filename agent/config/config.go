@@ -12,9 +12,9 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
+	"syncagent/internal/usertext"
 )
 
 // Config holds the settings of an agent. The zero value is invalid: start from Default.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestPolicyFloorComesFromTheJoinToken(t *testing.T) {

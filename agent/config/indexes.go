@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
+	"syncagent/internal/usertext"
 )
 
 // IndexConfig is an index of the entries below a prefix: by a field of values that are JSON, or by a segment of paths.

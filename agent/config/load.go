@@ -13,10 +13,10 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
 	"syncagent/internal/oddspace"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/secret"
+	"syncagent/internal/usertext"
 )
 
 // SystemFile is where the configuration of the host's own agent lies.

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 )
 

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/usertext"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 	"syncagent/sync/wave"

@@ -19,9 +19,9 @@ import (
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/parser"
 
-	"syncagent/configs/usertext"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/nesting"
+	"syncagent/internal/usertext"
 	"syncagent/internal/yamltext"
 	"syncagent/sync/template"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // schema is the part of JSON Schema that the configuration needs.

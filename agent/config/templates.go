@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )

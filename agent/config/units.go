@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fleet"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 )
 

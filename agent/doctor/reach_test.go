@@ -14,7 +14,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestDoctorPassesAHealthyHost: addresses that the host does not need are no failure.

@@ -12,7 +12,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 )
 

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record/wire"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/keyhint"
+	"syncagent/internal/record/wire"
 	"syncagent/internal/secret"
+	"syncagent/internal/usertext"
 )
 
 // Block is the type of the PEM block of a key: PKCS#8, RFC 5958, as openssl genpkey -algorithm ed25519 writes it.

@@ -18,9 +18,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )

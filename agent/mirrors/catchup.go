@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 )
 

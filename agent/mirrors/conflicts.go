@@ -9,10 +9,10 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/conflict"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 )

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/conflict"
+	"syncagent/internal/record"
 )
 
 func TestConflictReportsAreBoundedAndCountEachOnce(t *testing.T) {

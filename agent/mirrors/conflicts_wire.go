@@ -6,10 +6,10 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/kv"
 	"syncagent/internal/conflict"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 )
 
 // maxConflictText bounds the names that a mirror adds to a conflict, in bytes.

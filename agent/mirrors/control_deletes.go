@@ -8,8 +8,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

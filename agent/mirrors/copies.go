@@ -13,9 +13,9 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 )

@@ -3,9 +3,9 @@ package mirrors
 import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/kv"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // maxNamed is how many leftovers and files that are set aside an answer names.

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // askedPaths are the paths of an erasure, which names them by their hashes.

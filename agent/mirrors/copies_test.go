@@ -14,9 +14,9 @@ import (
 
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

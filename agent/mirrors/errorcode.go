@@ -2,7 +2,7 @@ package mirrors
 
 import (
 	"syncagent/agent/api"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 )
 
 // codeOf returns the API's code for an error, whether it comes from the store or from a call over HTTP. It is empty for nil.

@@ -9,8 +9,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/source"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/source"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"

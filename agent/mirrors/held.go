@@ -10,10 +10,10 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/kv"
 	"syncagent/internal/cause"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

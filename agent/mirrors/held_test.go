@@ -8,9 +8,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // formerMember is the agent of a host that may no longer read /shop. Its syncagent-services runs, and has listed nothing.

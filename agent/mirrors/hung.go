@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"

@@ -1,8 +1,8 @@
 package mirrors
 
 import (
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // Hurry implements fleet.Mirrors.

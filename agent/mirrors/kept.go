@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

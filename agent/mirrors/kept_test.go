@@ -11,9 +11,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/hostlock"
+	"syncagent/agent/hostlock"
 	"syncagent/agent/staging"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // This file gives package hostlock, which takes the restart locks of this host, what it needs from the agent: the store, the network, the

@@ -5,7 +5,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/hostlock"
+	"syncagent/agent/hostlock"
 )
 
 // This file connects a mirror that has the setting restart_lock with its hostlock.User, which gets that lock from the agent. It runs in

@@ -10,9 +10,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/internal/hostlock"
-	"syncagent/agent/internal/source"
+	"syncagent/agent/fleet"
+	"syncagent/agent/hostlock"
+	"syncagent/agent/source"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -11,9 +11,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"math"
 
-	"syncagent/agent/internal/fleet"
+	"syncagent/agent/fleet"
 	"syncagent/agent/rollout"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -2,8 +2,8 @@ package mirrors
 
 import (
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // The mirrors and gates of a host know a renewed value by the first version that the host saw, see package staging. Other hosts and

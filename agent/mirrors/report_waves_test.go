@@ -20,12 +20,12 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/fake"
-	"syncagent/agent/internal/source"
+	"syncagent/agent/fake"
+	"syncagent/agent/source"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // failingAgent fails the reports of a service with a code. Without one, it lets every change go.

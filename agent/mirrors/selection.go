@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"syncagent/agent/config"
-	"syncagent/internal/lockadvice"
+	"syncagent/agent/lockadvice"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"

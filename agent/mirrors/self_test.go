@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/template"
 )
 

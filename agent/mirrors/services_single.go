@@ -2,8 +2,8 @@ package mirrors
 
 import (
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 )
 
 // The mirror of a single file reports the prefix above its value, and includes one name. It must not answer for the other values there.

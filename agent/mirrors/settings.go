@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"

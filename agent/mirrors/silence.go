@@ -10,9 +10,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/agent/staging"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/template"
 )
 

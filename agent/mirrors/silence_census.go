@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // In a large network, a dozen connections cannot stand for all members: they may be those of the backends that have died, or those on

@@ -8,11 +8,11 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/renewal"
+	"syncagent/agent/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // farBalancer is a balancer in a large network. Member 0 is its hub. No member that is not connected answers a question.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // In a large network, a member that was connected at a renewal may never connect again although it runs: its connection was opened

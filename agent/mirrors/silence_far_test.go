@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 )
 

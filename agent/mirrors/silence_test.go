@@ -8,11 +8,11 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/renewal"
+	"syncagent/agent/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 )
 

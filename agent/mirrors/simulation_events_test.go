@@ -11,7 +11,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // These are the events that TestG14_SimulatedHosts draws. Each returns a description for the log.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"

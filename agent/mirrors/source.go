@@ -2,10 +2,10 @@ package mirrors
 
 import (
 	"syncagent/agent/client"
-	"syncagent/agent/internal/source"
+	"syncagent/agent/source"
 )
 
-// This file offers agent/internal/source to the command line and to other programs, which cannot import that package.
+// This file offers agent/source to the command line and to other programs, which cannot import that package.
 
 // Source gives mirrors and templates the values of an agent, and takes their edits: it is the only mirror.Source, mirror.Sink and
 // template.Store. The agent's own mirrors and mirrors in other processes differ only in the transport of its calls.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )

@@ -15,7 +15,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/stall"

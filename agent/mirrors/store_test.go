@@ -7,7 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // loneStore returns the running store of an agent that is alone in its network, and may read and write all paths.

@@ -13,8 +13,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {

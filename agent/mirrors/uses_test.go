@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 )
 

@@ -4,10 +4,10 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/agent/internal/hostlock"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/hostlock"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

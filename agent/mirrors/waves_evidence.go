@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file chooses the files of a new directory from what other hosts run. It does no I/O. A host has a vote only on values that it

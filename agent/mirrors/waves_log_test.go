@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"syncagent/agent/staging"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"

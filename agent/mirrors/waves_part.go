@@ -3,7 +3,7 @@ package mirrors
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

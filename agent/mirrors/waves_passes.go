@@ -11,7 +11,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"

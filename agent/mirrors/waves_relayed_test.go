@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
 )

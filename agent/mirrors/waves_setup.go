@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"syncagent/agent/internal/hostlock"
+	"syncagent/agent/hostlock"
 	"syncagent/internal/pause"
 	"syncagent/sync/wave"
 )

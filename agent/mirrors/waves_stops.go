@@ -7,7 +7,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
 )

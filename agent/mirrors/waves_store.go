@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"syncagent/agent/staging"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

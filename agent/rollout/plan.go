@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // MaxChanges is how many paths one rollout changes: its end is one write, with two paths for each.

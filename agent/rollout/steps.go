@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/wave"
 )
 

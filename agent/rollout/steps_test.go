@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestChoose(t *testing.T) {

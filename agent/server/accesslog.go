@@ -10,7 +10,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file finds the paths that a request names, for the access log.

@@ -10,9 +10,9 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
+	"syncagent/agent/fake"
 	"syncagent/agent/server/access"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestAccessLogNamesPathsOnlyOnRequest(t *testing.T) {

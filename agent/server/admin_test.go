@@ -8,8 +8,8 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fake"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 )
 

@@ -15,11 +15,11 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/agent/internal/fake"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fake"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // clientOf returns a client whose requests are those of c.

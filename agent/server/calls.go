@@ -17,8 +17,8 @@ import (
 	"syncagent/agent/api/health/v1/healthv1connect"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fleet"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 )
 

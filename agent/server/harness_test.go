@@ -15,8 +15,8 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/client"
+	"syncagent/agent/fake"
 	"syncagent/agent/index"
-	"syncagent/agent/internal/fake"
 	"syncagent/agent/server/listen"
 )
 

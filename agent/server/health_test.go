@@ -20,9 +20,9 @@ import (
 	"syncagent/agent/api/health/v1/healthv1connect"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/agent/internal/fake"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fake"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // overHTTP2 returns a client that speaks HTTP/2 without TLS on the socket, as gRPC does.

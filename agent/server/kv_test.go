@@ -14,10 +14,10 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fake"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func put(path, value string) *connect.Request[apiv1.PutRequest] {

@@ -8,9 +8,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Each write of a request with many succeeds or fails alone, with the error that it would have by itself.

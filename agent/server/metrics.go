@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fleet"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/agent/internal/fake"
+	"syncagent/agent/fake"
 	"syncagent/agent/server/access"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
+	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
 )
 

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
+	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/mesh"
 	"syncagent/internal/printable"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
-	"syncagent/agent/internal/fleet"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fake"
+	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // pageOf returns the page of host 0, which is connected to host 1 only. Each word is the state of a host, or its alarm as code:message.

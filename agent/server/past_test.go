@@ -9,7 +9,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/agent/internal/fake"
+	"syncagent/agent/fake"
 	"syncagent/agent/server/access"
 )
 

@@ -15,10 +15,10 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/inforce"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 )
 
 // Show returns the policy in force, what it decides, and all else that a command needs to make the next one.

@@ -11,10 +11,10 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fake"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestLog(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/inforce"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 )
 
 // maxExpelled bounds the hosts that one revocation of an invitation names: their revoke lines stay in every later text.

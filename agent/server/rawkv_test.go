@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestRawKV(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 )
 
 const listPrefix = "/v1/list"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/agent/internal/fake"
+	"syncagent/agent/fake"
 	"syncagent/internal/bubble"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // maxMessage is the largest request: a full batch, with room for what surrounds the values, base64 in JSON included.

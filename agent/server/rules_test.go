@@ -22,7 +22,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // whoCalls are callers as the listeners identify them: of the socket by local_rules, of TLS by a certificate.

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/fleet"
 	"syncagent/agent/index"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
 	"syncagent/internal/pause"

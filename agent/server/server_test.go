@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 )
 

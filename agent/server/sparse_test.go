@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"syncagent/agent/internal/fake"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/fake"
+	"syncagent/internal/record"
 )
 
 // sparseNetwork has one connected peer and one other, among too many members for connections to all.

@@ -17,12 +17,12 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/fleet"
+	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 const (

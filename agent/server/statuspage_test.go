@@ -13,10 +13,10 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fake"
+	"syncagent/agent/fake"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
+	"syncagent/internal/record"
 )
 
 // TestPageView holds the one word for each state, and what is left out for who may not see names of paths.

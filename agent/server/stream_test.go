@@ -15,10 +15,10 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/agent/internal/kv"
+	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // A list of more than one message gives every entry once, in order, with its own value.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/agent/internal/renewal"
+	"syncagent/agent/renewal"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // For files, a renewal only moves the expiry. So their view of the store shows a renewed value under the first version that this host

@@ -8,10 +8,10 @@ package staging
 import (
 	"sync/atomic"
 
-	"syncagent/agent/internal/kv"
-	"syncagent/agent/internal/renewal"
+	"syncagent/agent/kv"
+	"syncagent/agent/renewal"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Store is a crdtstore.Store as the API and the mirrors need it. It is safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestLapsedVersionWaitsOnlyForASyncThatIsUnderWay(t *testing.T) {

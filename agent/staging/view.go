@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // View is one state of the store as the files of this host show it.

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // errRestart ends a watch of the store after which all paths may show something else.

@@ -12,7 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 	"syncagent/test/process"
 )
 

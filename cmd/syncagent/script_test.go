@@ -22,7 +22,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // result is what a command came to. Show makes its output that of the script command.

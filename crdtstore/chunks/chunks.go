@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // Ref names a stored chunk. The versions of a path share chunks, two paths do not: otherwise anyone who knows a chunk's ID, or

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Dir keeps each chunk in a file of its own, DIR/ab/abcd...-0123..., named by chunk ID and path key. Chunks that are put at

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func chunkOf(n int) (Ref, []byte) {

@@ -1,8 +1,8 @@
 package chunks
 
 import (
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // Upload is a value that is ready for a write. The chunks of a large one are durable, and stay until Close.

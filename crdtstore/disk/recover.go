@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 )
 
 // Recover copies file by file, and every version of a row keeps its timestamp. So the order of the files does not matter, a row that

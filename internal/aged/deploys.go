@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // history is how long hosts keep a replaced entry by default.

@@ -13,7 +13,7 @@ package conflict
 import (
 	"fmt"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

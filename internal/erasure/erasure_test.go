@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Kind says which versions of its path an item ends.

@@ -1,6 +1,6 @@
 package erasure
 
-import "syncagent/crdtstore/record"
+import "syncagent/internal/record"
 
 // MaxAsked is how many items one question to a host may have.
 const MaxAsked = 10_000

@@ -1,6 +1,6 @@
 package erasure
 
-import "syncagent/crdtstore/record"
+import "syncagent/internal/record"
 
 // Reason says why a host does not confirm an erasure. The values are the codes that scripts read.
 type Reason string

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Set is what some items say together, in whatever order they came. It never changes, and is safe for concurrent use. A nil Set is empty.

@@ -24,9 +24,9 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 	"syncagent/internal/safepath"
 )
 

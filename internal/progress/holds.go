@@ -3,7 +3,7 @@ package progress
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // MaxHolds is how many versions one HoldsQuestion may have. Each takes 58 bytes.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Stage is how far a host is with a version of a path. Its numbers are part of the protocol between agents.

@@ -3,7 +3,7 @@ package restartlock
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Own is the host that decides.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG17_Decide(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 )
 

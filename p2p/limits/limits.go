@@ -17,7 +17,7 @@
 //	            | the others wait for the next commit
 //
 // What one frame, block or entry may hold is part of the protocol and the same for all: see p2p/internal/codec and
-// crdtstore/record.
+// internal/record.
 package limits
 
 import "time"

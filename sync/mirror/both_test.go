@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/layout"
 )

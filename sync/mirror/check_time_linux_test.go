@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // likeMake runs a recipe only if the file a is newer than the report of its last success.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/conflict"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/plan"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/conflict"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/tree"

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/savepoint"

@@ -7,8 +7,8 @@ import (
 	"path"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/statedir"
 )

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // receivingSource is a fakeSource with large values on their way.

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/trigger"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror/internal/layout"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestLargeFilesGoBothWays holds that files over 256 KiB are put and fetched like others, each in a write of its own.

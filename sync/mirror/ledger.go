@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

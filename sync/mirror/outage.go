@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lease"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/tree"
 )

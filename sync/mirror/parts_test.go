@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/fsys"

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

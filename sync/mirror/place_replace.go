@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func (b *bench) modTime(rel string) time.Time {

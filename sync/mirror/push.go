@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/conflict"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

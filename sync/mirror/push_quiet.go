@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/plan"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
 )

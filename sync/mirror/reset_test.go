@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/journal"

@@ -7,9 +7,9 @@ import (
 	"io"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
 	"syncagent/internal/private"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )

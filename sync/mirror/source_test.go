@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // fakeSource is a store in memory. Its cursors are numbers of writes.

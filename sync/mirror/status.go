@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/step"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // begin has a rollout reach the source, and returns the files of the store. No watch reports it.

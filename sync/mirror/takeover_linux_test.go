@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 )
 

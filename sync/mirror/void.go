@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/step"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // onceBench runs Once with waves, beside hosts that a test describes.

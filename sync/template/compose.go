@@ -7,7 +7,7 @@ import (
 	"io"
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/huandu/xstrings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // KV is a value as templates of confd see it.

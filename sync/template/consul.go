@@ -7,7 +7,7 @@ import (
 	"text/template"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // sharedFunctions are those of both programs. Some stand in place of those of text/template, to be bounded.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

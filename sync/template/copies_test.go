@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // culprit is a write with a TTL that cannot be rendered, see broken.go.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

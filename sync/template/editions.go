@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

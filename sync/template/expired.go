@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // keepingReader adds to each safe list the candidates that the store lacks, and notes the values that the next rendering may have to add.

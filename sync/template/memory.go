@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/record"
 	"syncagent/internal/safepath"
 	"syncagent/internal/statename"
 	"syncagent/sync/mirror"

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lease"
+	"syncagent/internal/record"
 )
 
 // Remembered returns the values that the last text was made of, by a file that MemoryFile has named.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestMemoryAppendsChanges(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"text/template/parse"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A rendering that fails does not show what the rest of the template would read. The keys that are written out in the template are

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
 )
 
 // This file has what other hosts may learn about a template. They may read its values, but perhaps not its text.

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
 	"syncagent/internal/lease"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

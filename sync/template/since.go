@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )

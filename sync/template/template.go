@@ -26,8 +26,8 @@ import (
 	"text/template/parse"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
 )
 
 // Functions names a set of functions. Some have one name in both sets and do something else.

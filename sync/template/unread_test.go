@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testslow"
 	"syncagent/sync/mirror"
 )

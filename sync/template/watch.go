@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

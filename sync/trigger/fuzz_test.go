@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // FuzzSpec: a trigger file is refused, or has a path and a command that can be run.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Change is one path that changed on disk.

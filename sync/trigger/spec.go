@@ -26,9 +26,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/safepath"
+	"syncagent/internal/usertext"
 )
 
 // Limits of a trigger directory.

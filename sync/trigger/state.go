@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 )
 

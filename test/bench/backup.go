@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // backupFigures are of copies for bad days.

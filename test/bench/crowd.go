@@ -12,7 +12,7 @@ import (
 
 	"syncagent/agent"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
 	"syncagent/test/process"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/aged"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 	"syncagent/test/process"
 )
 

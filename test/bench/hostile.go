@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // By these variables of its environment the program knows that it is the hostile member, and where its store goes.

@@ -19,8 +19,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/mirrors"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	filemirror "syncagent/sync/mirror"
 	"syncagent/test/process"
 )

@@ -13,7 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/test/process"
 )
 

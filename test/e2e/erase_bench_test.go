@@ -19,9 +19,9 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/test/process"
 )
 

@@ -17,7 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/test/process"
 )
 

@@ -16,7 +16,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
 	"syncagent/test/process"

@@ -16,7 +16,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 )
 

@@ -13,7 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // fakeAgent checks and records the signed writes that it gets.

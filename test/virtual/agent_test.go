@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
 	"syncagent/test/wire"

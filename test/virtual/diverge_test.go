@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 // damage is a store with something wrong that no sync can mend, from a moment on.

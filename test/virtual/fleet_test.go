@@ -16,8 +16,8 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/test/member"
 )
 

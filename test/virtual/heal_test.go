@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 	"syncagent/internal/testslow"
 	"syncagent/test/wire"

@@ -10,8 +10,8 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
 	"syncagent/test/wire"

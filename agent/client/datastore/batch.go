@@ -11,7 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/client"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Batch returns a batch that is committed as one atomic write: every host shows all of it or nothing. A write has at most 1,024 keys

@@ -27,7 +27,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Options are optional. The hooks report changes after New, by this program or any other. They are called one at a time, in the

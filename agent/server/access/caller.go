@@ -12,7 +12,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Caller is who made a request, and what it may do.

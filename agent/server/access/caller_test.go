@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A request without a caller may do nothing, so a handler that is reached around the listeners fails closed.

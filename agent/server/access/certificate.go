@@ -12,7 +12,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Chain is the certificates of a client that is identified again and again. It remembers who has signed them, as checking the signatures

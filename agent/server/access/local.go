@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
+	"syncagent/internal/usertext"
 )
 
 // LocalRule says what a user or a group of this host may do by the socket, or a name in a certificate over TLS.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A name in a certificate depends on an authority that only this agent trusts. So the policy can let it read, and only this agent's

@@ -29,11 +29,11 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
-	"syncagent/configs/usertext"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/keyhint"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
+	"syncagent/internal/usertext"
 )
 
 // Config says where the API listens and who may call it. All but Socket and TLS.Listen can change while it does.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // Socket is a unix socket, and who can open it.

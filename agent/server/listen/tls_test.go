@@ -24,7 +24,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // writeCert writes a certificate that signs itself, and its key, and returns it. Several in one file stand side by side.

@@ -9,7 +9,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // chainsOf returns the state of a DAG with so many chains: one for each start of each host, until its history is replaced.

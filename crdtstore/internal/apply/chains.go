@@ -3,7 +3,7 @@ package apply
 import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // changeChains makes a change for the apply loop, and for all others once the turn is published.

@@ -3,7 +3,7 @@ package apply
 import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file handles large values in a turn. A slot pins its chunks, and is held once they are all here. Turns neither read nor

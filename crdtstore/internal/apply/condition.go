@@ -8,7 +8,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // UnknownError says that this agent cannot tell what a path holds.

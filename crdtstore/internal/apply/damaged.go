@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // A damaged entry is one missing value, and stops no turn. Whoever meets it calls Suspect. The turn that judges its path then

@@ -6,7 +6,7 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // An agent deletes what a mark replaces: first the blocks, and with them the slots that are in no other chain. It may still need one

@@ -6,7 +6,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // From the acceptance of an order on, the view passes over an erased slot, so no ordinary turn drops its entry. A mirror may still need

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/internal/fault"
 )
 
 const (

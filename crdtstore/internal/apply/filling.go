@@ -2,7 +2,7 @@ package apply
 
 import (
 	"syncagent/crdtstore/internal/missing"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A store that is filled from a backup has nobody to ask: what the backup lacks will not come.

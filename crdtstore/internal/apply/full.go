@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // As the disk fills, the store refuses more and more from outside. Bulk stops first, so that one host's dumps keep no certificate out,

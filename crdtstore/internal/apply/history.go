@@ -10,7 +10,7 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // The history of a version counts from the moment at which this agent stopped showing it. The date of the newer write cannot tell

@@ -6,7 +6,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestOwnDamageIsNotBlamedOnAPeer: a stored entry that does not parse gives an error of both kinds.

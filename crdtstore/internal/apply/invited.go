@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A host that came by an invitation is judged as if the policy named it (acl.Policy.WithHosts). What admits it are sightings:

@@ -5,7 +5,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A version is late if it arrives below one that this agent has written, which therefore had not seen it. Nothing but the order of

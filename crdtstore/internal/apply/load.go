@@ -6,11 +6,11 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
+	"syncagent/internal/record"
 )
 
 // load reads what the apply loop keeps in memory, or makes a new store.

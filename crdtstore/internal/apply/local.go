@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // maxBundle is how many bytes of writes fit into one bundle: a block without its links, signature and frame.

@@ -31,12 +31,12 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/dirsize"
 	"syncagent/internal/erasure"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/logburst"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.

@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // Package missing gives up the wants that no host has. This file reports each such path once: in the log, and in the alarm

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // NoMode in Op.Mode stands for no permission bits: a mirror uses its default.

@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // An order to erase is a write by an admin key, and is stored like any write that nobody may read. This file accepts orders, and keeps

@@ -9,7 +9,7 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/engine"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Every run of an agent begins a new chain with its first block. So neither a store that went back to an old copy nor an

@@ -5,7 +5,7 @@ import (
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // pathState is a path that the turn touches, with its slots in descending order, as far as they are loaded. A path that isNew is whole. One

@@ -1,6 +1,6 @@
 package apply
 
-import "syncagent/crdtstore/record"
+import "syncagent/internal/record"
 
 // pathSet knows which paths have slots, so that a put to a new path reads nothing: to look for rows that are not there
 // is the most expensive read of the store. It holds 8 bytes of each path key in memory, some 25 MB for a million paths.

@@ -8,8 +8,8 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // Package policies decides about the texts of the policy. This file stores its decisions, and puts them in force.

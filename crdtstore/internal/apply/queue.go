@@ -3,7 +3,7 @@ package apply
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Parcel is a record.Parcel whose block was parsed and whose signatures were checked, if it is new.

@@ -10,8 +10,8 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // An agent whose clock ran ahead *recants* the writes that it dated in the future: it repeats all others in a new chain, and marks the old

@@ -7,7 +7,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Once a policy is in force, every read judges by it. A pass over all slots, some in each turn, then updates the rows.

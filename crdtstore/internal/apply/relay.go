@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // repeat is a request to publish a write that is held already. It succeeds as soon as the write is durable.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // Op is one change of a write.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Run serves all requests, in turns, until ctx ends. It returns nil then, or the cause of ctx if that is damage, and an error if a

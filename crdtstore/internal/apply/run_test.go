@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/missing"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // stillClock stands still at a time in Unix milliseconds.

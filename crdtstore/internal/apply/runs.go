@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Expired renewals leave the history early; view.Thin says which. That takes all slots of a path, so a long one waits for its review.

@@ -12,10 +12,10 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
+	"syncagent/internal/fault"
 )
 
 // The entries of large writes lie in segments: files beside the chunks of large values. A turn writes and syncs at most one,

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // settlePaths is how many further paths a turn loads to find out which writes are ready. A write is always read to its end.

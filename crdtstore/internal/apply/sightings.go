@@ -6,7 +6,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // sightings has those sightings of a store that decide anything. A host publishes two heartbeats a day, for years. Of those that

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
+	"syncagent/internal/fault"
 )
 
 // Step makes one turn: it takes what is ready, commits all of it at once, and concludes it. An error means that the process must

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A timer has a path judged again, because a version falls due, expires or leaves the history. A path that is written all the time has

@@ -14,9 +14,9 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // Bounds of one turn. A transaction of badger holds about 1.2 MB with our settings. The largest block makes twice as

@@ -8,7 +8,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A value is withdrawn when this agent loses the right to read it. The view hides it at once, but this may be its last copy. So the

@@ -3,7 +3,7 @@ package apply
 import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // An agent keeps what it wrote or relayed even if it may not read the path, and drops it when a reader would. But it does not judge such

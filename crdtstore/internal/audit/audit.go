@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Audit collects the versions in a backup.

@@ -8,7 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Maker is what is known of the agent that made a backup, at that moment.

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ID names a chain. Each run of an agent begins one, so an origin has several.

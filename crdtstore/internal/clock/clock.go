@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 )
 
 // Source is where a store gets the time from. Tests have their own.

@@ -7,8 +7,8 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // rules returns the present time and policy. One pass judges all its windows by the same rules.

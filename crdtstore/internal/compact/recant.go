@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Recant replaces the own chains that have writes from the future, and drops those writes. Unlike Renew it repeats all other writes, so it

@@ -6,7 +6,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // dropRenewals drops the expired renewals that would otherwise go within the hour, from the paths with many slots that count.

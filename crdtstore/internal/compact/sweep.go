@@ -8,7 +8,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // dropRows is how many rows are deleted in one turn, but for those of a large block.

@@ -7,7 +7,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // windowWrites bounds the memory of a compaction, which is 17 bytes for each write of a window. Each window costs a pass over the store.

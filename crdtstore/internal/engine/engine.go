@@ -20,7 +20,7 @@ import (
 	crdt "github.com/ipfs/go-ds-crdt"
 	ipld "github.com/ipfs/go-ipld-format"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Engine makes blocks, each on top of the last one. One goroutine uses it.

@@ -13,7 +13,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 	ipld "github.com/ipfs/go-ipld-format"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestGoDSCRDTIsUsedAsItWorks holds what the engine relies on in go-ds-crdt. If it fails after an upgrade of that library, the

@@ -18,7 +18,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 	"google.golang.org/protobuf/proto"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestGoldenBlocks holds that record.EncodeBlock gives, to the byte, what go-ds-crdt makes of a Put on 0, 1, 3 and the

@@ -8,7 +8,7 @@ import (
 	"bytes"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Cache holds values by their hash. When it is full, the oldest value of the peer with the most bytes goes, so no peer can push

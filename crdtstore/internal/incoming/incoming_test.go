@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var honest, hostile = record.PublicKey{1}, record.PublicKey{2}

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // header is what is kept in memory of a block.

@@ -32,11 +32,11 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
+	"syncagent/internal/record"
 )
 
 // Config is what Rows works with.

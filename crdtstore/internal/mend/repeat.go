@@ -12,7 +12,7 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // No agent takes a block that follows one which nobody has. So the writes of this agent in and behind a gap are published once more,

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Look names a path to judge again, and the version that this is about. With a zero version the newest ones are enough: a path may

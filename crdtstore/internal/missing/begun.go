@@ -5,7 +5,7 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A large value may change faster than the line can carry it. A host that always turned to the newest version would complete none,

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Every wait ends. A want that is given up no longer counts as missing, and no longer holds up an old write. It stays in the

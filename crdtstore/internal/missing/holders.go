@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Blocks spread over any connected network, but a value passes only between hosts that may read it. If no connected member brings a

@@ -3,7 +3,7 @@ package missing
 import (
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestFreshWantIsSoughtAtOnceOnlyAfterAStart(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A mirror asks for the large values on their way, so that it does not run ahead of them. A want ends before its turn is committed, and

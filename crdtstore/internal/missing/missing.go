@@ -24,7 +24,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Slot is a slot whose entry is not here or, if it has Chunks, whose entry is here and some of these chunks are not.

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var network = record.NetworkID{1}

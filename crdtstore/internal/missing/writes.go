@@ -7,7 +7,7 @@ import (
 	"maps"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Write is a write of which something is missing. Nothing of it is shown (G5).

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Change is what follows from a text that was offered. The zero value changes nothing.

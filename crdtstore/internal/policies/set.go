@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ErrUnreadable means that a stored text is no signed policy.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func private(name string) ed25519.PrivateKey {

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // LoadChains reads the state of all chains.

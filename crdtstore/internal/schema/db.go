@@ -16,7 +16,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // DB is the disk as the store sees it: ordered rows, consistent views, one atomic commit. disk.DB is the real one; tests

@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 	"math/bits"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // DigestTerm is what one visible entry adds to the view digest.

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // The change feed has one numbered row for each turn, which lists what the turn showed anew. Watches read it from the

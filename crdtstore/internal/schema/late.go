@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // LatePath has the rows d of one path.

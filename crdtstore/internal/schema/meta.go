@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // Version is the version of the row layouts. A store of an earlier version is upgraded (upgrade.go), one of a

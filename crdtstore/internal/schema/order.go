@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // chainBatch is how many rows of a chain are read at once.

@@ -8,8 +8,8 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // Row i is an order that this agent has accepted. It repeats the items, so the acceptance outlasts the order's block and its signer's key.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/internal/mountpoint"
 )
 

@@ -3,8 +3,8 @@ package view
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // A version that an order covers can stay shown, but it cannot become shown. So a host that gets the order before the floor keeps its

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A slot is Lost if its path shows it and its entry is damaged. The path must not fall back: the version below may be a value that

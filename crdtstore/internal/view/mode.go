@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // Inherited is what this agent knows of the mode that a put would keep.

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

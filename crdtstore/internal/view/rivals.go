@@ -3,7 +3,7 @@ package view
 import (
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Gist is what a version means for a file. The zero value stands for a version whose entry is not here.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // rivalsOf reads the versions of a path, the oldest first. Each is its author, where m is this agent, and its content, where - is a

@@ -3,7 +3,7 @@ package view
 import (
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // If one author is revoked, the versions of the other must still be there.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // State is what is held of a slot's entry.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // pipe is a stream without deadlines.

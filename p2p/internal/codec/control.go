@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // The limits of hello and of address records.

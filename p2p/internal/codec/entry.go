@@ -1,8 +1,8 @@
 package codec
 
 import (
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // MaxWants is how many entries one request may ask for.

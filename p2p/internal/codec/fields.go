@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 var be = binary.BigEndian

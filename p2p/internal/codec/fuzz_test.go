@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 func FuzzFrame(f *testing.F) {

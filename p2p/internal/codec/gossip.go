@@ -5,7 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // The limits of gossip.

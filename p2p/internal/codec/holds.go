@@ -3,9 +3,9 @@ package codec
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // EncodeHolds returns the payload of a question: now(u64, Unix milliseconds), then pathKey[16] version for each version.

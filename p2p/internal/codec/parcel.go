@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"runtime"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // The sizes of frames and gossip messages.

@@ -3,8 +3,8 @@ package codec
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // Lowest names the lowest key that the sender reaches, and over how many connections.

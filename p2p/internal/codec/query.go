@@ -1,9 +1,9 @@
 package codec
 
 import (
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // The limits and sizes of questions.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"syncagent/crdtstore/record"
-	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/record"
+	"syncagent/internal/record/wire"
 )
 
 // The limits and sizes of a sync.

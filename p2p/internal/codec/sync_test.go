@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestG11_AnswersCoverAllHeads: one sync finds a fork wherever its head lies, also among more heads than fit into a frame.

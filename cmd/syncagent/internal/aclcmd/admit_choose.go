@@ -12,8 +12,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -11,8 +11,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/configs/usertext"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/usertext"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 type applyOptions struct {

@@ -7,7 +7,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestCarriedLinesMakeWayOnlyWhenRoomRunsShort(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func private(b byte) ed25519.PrivateKey {

@@ -14,7 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 type handoverOptions struct {

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // warnOfInheritedRules lists the rules that a new key gets because a revoked key had its name. A revocation leaves them in the text, and

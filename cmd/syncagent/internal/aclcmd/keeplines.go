@@ -6,7 +6,7 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file chooses keep lines for the versions that a text would void. No line may change what a path shows:

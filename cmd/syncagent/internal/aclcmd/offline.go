@@ -6,7 +6,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // offlineKeys reports of which keys no host runs. A host that is not connected to the agent may run, in a large network or behind a

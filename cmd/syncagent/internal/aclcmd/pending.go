@@ -11,7 +11,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -12,9 +12,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Revert returns the command `syncagent acl revert`.

@@ -18,7 +18,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {

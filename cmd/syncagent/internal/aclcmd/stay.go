@@ -9,7 +9,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // An earlier text does not name the invited hosts that have got a group since, nor the invitation that has replaced its own. Going back

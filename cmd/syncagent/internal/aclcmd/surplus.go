@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A line for the history or for a whole write has a surplus: versions that nobody has asked to keep. Its comment says so, and lists the

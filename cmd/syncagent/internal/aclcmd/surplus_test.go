@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestCommentsSayWhatWasAskedFor(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 
 	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/secret"
 	"syncagent/internal/stall"
+	"syncagent/internal/usertext"
 )
 
 // All arguments, flags and variables of a command are checked here and in variables.go before it runs. Scripts and services fail in a few ways,

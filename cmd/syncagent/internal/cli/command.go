@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // RunFunc is the RunE of a cobra.Command.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/printable"
+	"syncagent/internal/record"
 )
 
 // Limits of completion: no suggestion is better than a slow one.

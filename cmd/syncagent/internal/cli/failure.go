@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/record"
 )
 
 // Exit codes are part of the released interface.

@@ -11,7 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestClassify(t *testing.T) {

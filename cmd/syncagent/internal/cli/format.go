@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TimeOf returns the time of an HLC reading, or "-" if it is invalid.

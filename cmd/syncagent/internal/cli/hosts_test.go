@@ -6,7 +6,7 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // TestFindPeer holds how a peer can be named.

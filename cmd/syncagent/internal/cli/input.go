@@ -10,8 +10,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/configs/usertext"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/usertext"
 )
 
 // OpenFile opens a file that the user named. What names its role in errors.

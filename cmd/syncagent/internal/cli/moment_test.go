@@ -5,7 +5,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var someSecond = time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)

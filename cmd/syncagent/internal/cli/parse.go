@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
+	"syncagent/internal/usertext"
 )
 
 // ParsePositive reads a duration above zero, such as 90s, 12h or 30d. The error does not quote other text: it may be a misplaced

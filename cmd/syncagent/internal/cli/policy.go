@@ -7,7 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/inforce"
+	"syncagent/agent/inforce"
 )
 
 // Policy is the policy in force on the agent, with what the agent decides by it.

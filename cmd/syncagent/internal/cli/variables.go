@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"syncagent/configs/usertext"
 	"syncagent/internal/filter"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/usertext"
 )
 
 // VariableOf returns the environment variable of a flag: SYNCAGENT_FLAG for a global flag, and SYNCAGENT_COMMAND_FLAG for a command's

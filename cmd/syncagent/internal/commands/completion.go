@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 var shells = []string{"bash", "zsh", "fish", "powershell"}

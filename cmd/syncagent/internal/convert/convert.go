@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // Value is one value of an input.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/configs/usertext"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/usertext"
 )
 
 // assignment is a line of a .env file up to the value.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // Writer writes values in a format that Read reads. Names have no slash before them.

@@ -12,7 +12,7 @@ import (
 	"path"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // NoMode is the comment of a file in an archive whose value has no mode. Other programs ignore comments.

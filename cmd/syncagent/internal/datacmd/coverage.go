@@ -11,7 +11,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A backup or an export fails if it must leave out paths that the host may not read. With --covers it is narrow on purpose. The flag

@@ -21,9 +21,9 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/interrupt"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -17,8 +17,8 @@ import (
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

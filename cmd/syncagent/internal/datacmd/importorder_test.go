@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestImportWritesLargeFilesFirstAndListsThemByName(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // importedWrites runs an import, and returns for each of its writes whether it says that it is complete.

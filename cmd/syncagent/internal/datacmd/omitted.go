@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // expectedNamed is how many values are named that have expired, and how many that this host may not read. There may be very many.

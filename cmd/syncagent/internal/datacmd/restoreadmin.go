@@ -17,7 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // This file has what restore-backup signs with the admin key.

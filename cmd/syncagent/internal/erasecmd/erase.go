@@ -15,8 +15,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/erasure"
+	"syncagent/internal/record"
 )
 
 // How long hosts have to confirm without --timeout.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestAgentCannotHaveItsOwnPolicySigned(t *testing.T) {

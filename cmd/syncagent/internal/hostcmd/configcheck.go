@@ -16,8 +16,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 )

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // IDNewMark ends the line that `id new` prints. By it, `acl admit` knows that the key need not be a host's.

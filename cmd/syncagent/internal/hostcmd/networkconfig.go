@@ -16,9 +16,9 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/record"
 )
 
 // FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that

@@ -8,8 +8,8 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/inforce"
 )
 
 // MaxPolicyFile bounds a policy text with its signatures, in bytes.

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/configs/usertext"
+	"syncagent/internal/usertext"
 )
 
 // packagedHost makes a directory look like a host whose service runs as the user nobody. It returns the directory.

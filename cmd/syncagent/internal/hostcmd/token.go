@@ -10,7 +10,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // DefaultTokenLife is how long a join token is valid without --expires.

@@ -12,10 +12,10 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )

@@ -23,8 +23,8 @@ import (
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
 	"syncagent/sync/template"
 )
 

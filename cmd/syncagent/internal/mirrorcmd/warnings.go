@@ -9,11 +9,11 @@ import (
 	"syscall"
 
 	"syncagent/agent/config"
+	"syncagent/agent/lockadvice"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/internal/lockadvice"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 )

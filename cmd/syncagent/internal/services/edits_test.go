@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testport"
 	"syncagent/internal/testseed"
 	"syncagent/internal/testslow"

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"syncagent/agent/config"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 )
 
 // Limits of a file. An agent takes the reports of 200 services, and one write has all copies.

@@ -12,9 +12,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 )
 
 // NotRunning says, by peer ID, why hosts do not run the published services of their groups. Other hosts have timeout to answer; with

@@ -11,9 +11,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 )
 
 // This file tells other commands which services are published. It verifies and checks nothing, so the client can ask, too. Its answers

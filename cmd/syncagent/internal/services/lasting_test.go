@@ -11,8 +11,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lease"
+	"syncagent/internal/record"
 	"syncagent/sync/template"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 

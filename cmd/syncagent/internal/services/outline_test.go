@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/agent/config"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func signedValue(text string) []byte {

@@ -13,7 +13,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Content is what the store has for a definition, as this host sees it.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 var errNoMember = errors.New("the policy does not admit this host")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestOnlyTheNewestSignedFileCounts(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // release is a checked file on its way to the hosts.

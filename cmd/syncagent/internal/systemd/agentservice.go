@@ -19,8 +19,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/configs/usertext"
 	"syncagent/internal/shell"
+	"syncagent/internal/usertext"
 )
 
 // Service describes a systemd service that runs the agent.

@@ -15,8 +15,8 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"

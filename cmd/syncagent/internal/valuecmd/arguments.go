@@ -14,8 +14,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // FuzzBatch: lines of a batch are refused with a message that a person can read, or are changes of distinct paths.

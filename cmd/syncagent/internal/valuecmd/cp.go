@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 type copyOptions struct {

@@ -17,10 +17,10 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/configs/usertext"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
+	"syncagent/internal/usertext"
 )
 
 type putOptions struct {

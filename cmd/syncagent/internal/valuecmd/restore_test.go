@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // oneDeleted is an agent on which /d/a was deleted.

@@ -14,8 +14,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

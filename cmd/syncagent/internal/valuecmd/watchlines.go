@@ -9,7 +9,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // travelTime is how long after the end of a second its last writes are expected from other hosts.

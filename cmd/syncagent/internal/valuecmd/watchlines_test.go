@@ -6,8 +6,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/record"
 )
 
 func TestPipedWatchTellsVersionsOfOneSecondApart(t *testing.T) {

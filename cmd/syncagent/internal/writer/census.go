@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // shift is how the names of an input differ from those of the same files in the store.

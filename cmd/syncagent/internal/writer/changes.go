@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // --wait is for the state that the user asked for, whoever has written it. A command that is repeated writes nothing, and must still

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // covers reports whether an import can replace a path. The value at the prefix itself is never replaced.

@@ -18,9 +18,9 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/valuediff"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/record"
 )
 
 // ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.

@@ -10,8 +10,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 )
 
 // CannotDelete returns an error if a prefix may have paths that its list lacks, so that a command could not delete them.

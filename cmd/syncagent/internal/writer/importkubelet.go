@@ -14,8 +14,8 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 )
 
 // A Secret or ConfigMap volume of Kubernetes shows each file three times: tls.key links to ..data/tls.key, and ..data links to a dated

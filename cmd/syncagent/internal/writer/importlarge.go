@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // putLarge writes a file over 256 KiB by itself, ahead of the small files that wait, so that these stay in one write. A file over the

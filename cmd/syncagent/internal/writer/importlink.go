@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // link imports a file of an archive whose content came before under another name. That content is still in memory, or else in the

@@ -11,8 +11,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // This file collects what filemode.Decide needs to know about the values of an import.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 )
 
 // A pattern such as *.pem does not select a link or an unreadable directory, but may select files behind it. These are *unseen*. Most

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // ownPrefix has syncagent's own values, such as the signed services file. Hosts refuse an older file or one of another network, so a

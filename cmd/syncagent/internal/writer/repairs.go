@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
+	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
 

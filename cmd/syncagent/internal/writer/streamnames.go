@@ -4,7 +4,7 @@ import (
 	"path"
 	"strings"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // streamNames tells at the end of a stream which names it had in some directories. Which ones matter is not known before, so all names

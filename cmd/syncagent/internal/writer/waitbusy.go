@@ -8,8 +8,8 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // askWhileBusy waits for mirrors in rounds, until the result stands or a whole round shows no sign of work. Each host ends its checks

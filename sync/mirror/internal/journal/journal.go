@@ -34,9 +34,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/record"
+	"syncagent/internal/fault"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

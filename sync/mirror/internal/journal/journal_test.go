@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/plan"

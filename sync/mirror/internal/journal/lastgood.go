@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/plan"
 )
 

@@ -3,7 +3,7 @@ package journal
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/layout"
 )
 

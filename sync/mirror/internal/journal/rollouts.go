@@ -3,7 +3,7 @@ package journal
 import (
 	"maps"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Rollout says what a rollout has done to a path. A zero version is no value.

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/filemode"
+	"syncagent/internal/record"
 )
 
 // WriteID returns the write of the source that the item belongs to; zero if unknown.

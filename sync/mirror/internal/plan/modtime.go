@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // A file has the time of its version, so that web servers on all hosts give it the same ETag. But BIND and others load a file only if

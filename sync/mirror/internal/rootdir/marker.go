@@ -13,7 +13,7 @@ import (
 	"slices"
 	"syscall"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/internal/fault"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"

@@ -3,7 +3,7 @@ package step
 import (
 	"context"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // FoundAccepted reports whether FindCauses has found a path that an operator has accepted for all hosts.

@@ -1,8 +1,8 @@
 package step
 
 import (
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 )
 

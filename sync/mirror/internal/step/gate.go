@@ -4,9 +4,9 @@ import (
 	"maps"
 	"sync"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 )
 
 // Turn is mirror.Turn.

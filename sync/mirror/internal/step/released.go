@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 // Backends may come and go faster than a wave passes, so the change as a whole never has its turn. A value that has had its turn

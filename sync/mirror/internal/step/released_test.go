@@ -3,7 +3,7 @@ package step
 import (
 	"testing"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 )
 
 func TestG14_WhatGoesLiveWithoutLaterWrites(t *testing.T) {

@@ -24,8 +24,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"syscall"
 
-	"syncagent/crdtstore/record"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -1,0 +1,211 @@
+package fleet
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/cause"
+	"syncagent/internal/printable"
+	"syncagent/internal/record"
+	"syncagent/internal/restartlock"
+)
+
+const (
+	maxHostAlarms   = 50
+	maxHostServices = 200
+	maxHostMessage  = 1000 // bytes
+)
+
+// Report returns the encoded HostReport of this agent, without the texts that the asking member may not see.
+func (o Responder) Report(asker record.PublicKey) []byte {
+	b, err := proto.Marshal(o.reportFor(asker))
+	if err != nil { // only for text that is not UTF-8
+		return nil
+	}
+	return b
+}
+
+func (o Responder) reportFor(asker record.PublicKey) *apiv1.HostReport {
+	p := o.Store.Policy()
+	mayRead := func(prefix string) bool { return p.MayReadPath(asker, prefix) }
+	r := narrowed(o.report(), mayRead)
+	r.Waiting, r.AskerStopped = o.Peers.Waiting(), p.Stopped(asker)
+	mirrors, _ := o.Mirrors.Status()
+	r.FilesBehind, r.CommandsBehind = mirrorsBehind(mirrors, mayRead)
+	r.LostS = o.lost()
+	r.StoppedMirrors = stoppedOf(o.Mirrors, mayRead)
+	return r
+}
+
+// report describes this agent in full.
+func (o Responder) report() *apiv1.HostReport {
+	stats := o.Store.Stats()
+	mirrors, triggers := o.Mirrors.Status()
+	admins, policy := o.Store.Admins(), o.policyReport()
+	r := &apiv1.HostReport{
+		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(), Admins: acl.PeerIDs(admins.Keys()), AdminsFixed: admins.IsFixed(),
+		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
+		Ready:   o.Serves() && !o.Store.Unsynced(),
+		Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+		BlockDigest: hex.EncodeToString(stats.BlockDigest[:]),
+	}
+	for _, m := range mirrors {
+		if m.GetState() == mirrorGone && m.GetService() != "" {
+			r.StoppedServices = append(r.StoppedServices, m.GetService())
+		}
+	}
+	for _, m := range mirrors {
+		if m.GetProbeFails() && len(r.FailingProbes) < maxHostAlarms {
+			r.FailingProbes = append(r.FailingProbes, m.GetPrefix())
+		}
+	}
+	for _, m := range mirrors {
+		prefix := m.GetPrefix()
+		if m.GetMode() == api.ModeTemplate { // a template in the store may lie outside the prefix
+			prefix = "/"
+		}
+		r.MirrorPrefixes = append(r.MirrorPrefixes, prefix)
+	}
+	r.RestartLocks = true
+	r.Revision = revision
+	for _, m := range mirrors {
+		if m.GetLockWait() != "" && len(r.LockWaits) < maxHostAlarms {
+			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait()})
+		}
+	}
+	alarms := o.Alarms.Messages()
+	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
+	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
+		r.Alarms = append(r.Alarms, forOthers(a, mirrors))
+	}
+	nameSingleValues(r.GetAlarms(), o.Mirrors)
+	return r
+}
+
+// policyReport is the part of a report that names the policy in force.
+func (o Responder) policyReport() *apiv1.HostReport {
+	p := o.Store.Policy()
+	if p == nil {
+		return &apiv1.HostReport{}
+	}
+	return &apiv1.HostReport{PolicySerial: p.Serial(), PolicyHash: fmt.Sprintf("%x", p.Hash())}
+}
+
+// forOthers returns an alarm with the prefix that it is about.
+func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
+	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
+	if out.GetCode() == alarmcode.MirrorOverdue && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
+		out.Prefix = out.GetSubject()
+	}
+	for _, m := range mirrors {
+		if out.Subject == m.GetName() {
+			out.Prefix = m.GetPrefix()
+			if m.GetMode() == api.ModeTemplate {
+				out.Message = ofTemplate(out.GetCode(), m)
+			}
+			break
+		}
+	}
+	if strings.HasPrefix(out.GetCode(), "certificate-") { // about a value
+		out.Prefix = out.GetSubject()
+	}
+	out.Subject, out.Message = shortText(out.Subject), shortText(out.Message)
+	return out
+}
+
+// ofTemplate returns the message of an alarm about a template, for those who may read its prefix. They may not be those who may read
+// the template, which errors name and quote.
+func ofTemplate(code string, m *apiv1.Mirror) string {
+	if code == alarmcode.OfMirrorState(m.GetState()) && m.GetPublicError() != "" {
+		return m.GetPublicError()
+	}
+	if code == alarmcode.ExpiryUnset { // the file is up to date
+		return "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"
+	}
+	if m.GetCause() == cause.Ended {
+		return "its service has ended, and has left a file with values that the policy no longer lets this host read"
+	}
+	return "the file is not up to date: syncagent status there says why"
+}
+
+// shortText returns a text in one line that a terminal shows as it is.
+func shortText(s string) string {
+	s = strings.ToValidUTF8(strings.Join(strings.Fields(s), " "), "?")
+	if len(s) > maxHostMessage {
+		s = strings.ToValidUTF8(s[:maxHostMessage], "") + "..."
+	}
+	return printable.Only(s)
+}
+
+// narrowedPrefixes returns a short list of prefixes that covers the given ones, and names only what its receiver may read.
+func narrowedPrefixes(all []string, mayRead func(prefix string) bool) []string {
+	withheld := func(text string) bool { return prefixOrRoot(text) != shortText(text) || !mayRead(text) }
+	if len(all) > maxHostServices || slices.ContainsFunc(all, withheld) {
+		return []string{"/"}
+	}
+	return all
+}
+
+// narrowed returns a report without the texts that can name paths which its receiver may not read.
+func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
+	out := &apiv1.HostReport{
+		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),
+		PolicySerial: r.GetPolicySerial(), PolicyHash: shortText(r.GetPolicyHash()), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
+		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()), AdminsFixed: r.GetAdminsFixed(), BlockDigest: shortText(r.GetBlockDigest()),
+	}
+	for _, id := range r.GetAdmins()[:min(len(r.GetAdmins()), record.MaxAdmins)] {
+		out.Admins = append(out.Admins, shortText(id))
+	}
+	for _, name := range r.GetStoppedServices()[:min(len(r.GetStoppedServices()), maxHostServices)] {
+		out.StoppedServices = append(out.StoppedServices, shortText(name))
+	}
+	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
+		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}
+		if prefix, err := record.CleanPrefix(a.GetPrefix()); err == nil && mayRead(prefix) {
+			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(restartlock.Narrow(a.GetMessage(), mayRead)), prefix
+		}
+		out.Alarms = append(out.Alarms, seen)
+	}
+	for _, named := range r.GetFailingProbes()[:min(len(r.GetFailingProbes()), maxHostAlarms)] {
+		prefix, err := record.CleanPrefix(named)
+		if named == "" || err != nil || !mayRead(prefix) {
+			prefix = ""
+		}
+		out.FailingProbes = append(out.FailingProbes, shortText(prefix))
+	}
+	out.MirrorPrefixes = narrowedPrefixes(r.GetMirrorPrefixes(), mayRead)
+	out.RestartLocks = r.GetRestartLocks()
+	out.Revision = r.GetRevision()
+	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
+		seen := &apiv1.LockWait{}
+		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {
+			seen.Prefix, seen.Why = shortText(prefix), shortText(restartlock.Narrow(w.GetWhy(), mayRead))
+		}
+		out.LockWaits = append(out.LockWaits, seen)
+	}
+	return out
+}
+
+// longestSplay returns how long a change may take on purpose until all commands have run, in milliseconds.
+func longestSplay(mirrors []*apiv1.Mirror, triggers []*apiv1.Trigger) (longest int64) {
+	for _, t := range triggers {
+		longest = max(longest, t.GetSplayMs())
+	}
+	splay := longest
+	for _, m := range mirrors {
+		takes := m.GetWavesMs()
+		if m.GetProbeMs() > 0 { // it begins when the triggers have run
+			takes += splay + m.GetProbeMs()
+		}
+		longest = max(longest, takes)
+	}
+	return longest
+}

@@ -1,0 +1,185 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/alarm"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
+	"syncagent/crdtstore"
+	"syncagent/internal/progress"
+	"syncagent/internal/record"
+)
+
+// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only whether it holds a version.
+type Responder struct {
+	Self      record.PublicKey
+	Network   record.NetworkID
+	Store     kv.Store
+	Mirrors   Mirrors
+	Alarms    *alarm.Alarms
+	Peers     Peers
+	Now       func() time.Time // agent time
+	Serves    func() bool      // false while the agent starts or stops
+	URL       func() string    // of the API by TLS, see listen.Listeners
+	Leaver    Leaver           // nil: this agent cannot leave
+	Copies    Copies
+	Modes     ModeHolder
+	Holders   Holders
+	Departure *Departure
+	Alias     func() string // the name by which the policy knows an invited host, empty for others; may be nil
+
+	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
+	SayLeft func(ctx context.Context)
+	// Unmet reports whether this host has yet to learn who else is in its network. It may be nil.
+	Unmet func() bool
+	// Joining says to people what a host waits for while it is Unmet. It may be nil.
+	Joining func() []string
+	// NoPolicyHint says what a host without a policy waits for, or returns "". It may be nil.
+	NoPolicyHint func() string
+}
+
+const (
+	faultLeaving    = "it is leaving, so its copy does not count"
+	faultUnreadable = "its policy does not let it read all of this" // other releases send and expect this text
+)
+
+// Progress returns how far this agent is with versions of paths. Hosts poll it, so it waits only for mirrors in other processes, and
+// only briefly. The asker may be this agent.
+func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion, want progress.Stage) progress.Progress {
+	out := progress.Progress{Of: make([]progress.Reached, len(list))}
+	rights := o.Store.Policy()
+	if rights == nil {
+		return out
+	}
+	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
+	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return !mayRead(p.Path) })
+	if want == progress.StageTriggered {
+		o.Mirrors.Hurry(readable)
+	} else {
+		o.Mirrors.Ask(readable)
+	}
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return out // the agent stops
+	}
+	defer snap.Close()
+	behind := sync.OnceValues(func() (time.Duration, bool) { return o.behind(asker) }) // it may list all peers
+	for i, placed := range list {
+		if record.Reserved(placed.Path) {
+			continue
+		}
+		if !mayRead(placed.Path) {
+			out.Of[i] = o.forWriter(snap, rights, asker, placed)
+			continue
+		}
+		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
+			out.Fault = cmp.Or(out.Fault, faultUnreadable)
+			continue
+		}
+		reached, fault, err := o.one(snap, placed, want, mayRead, behind)
+		if err != nil {
+			fault = "its store cannot be read" // it has an alarm
+		}
+		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
+	}
+	return out
+}
+
+// forWriter tells a member that may not read a path whether a version is stored here, and nothing else. It needs that for --wait.
+// The host may have no right to the path at all: it may have relayed the write of a client.
+func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
+	if !rights.MayReadPath(o.Self, placed.Path) || !rights.Member(asker) {
+		return r
+	}
+	if stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version); err == nil && stored {
+		r.Stage = progress.StageStored
+	}
+	return r
+}
+
+// one returns how far the agent is with one path, and what holds it up on the way to want.
+func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool,
+	behind func() (time.Duration, bool),
+) (r progress.Reached, fault string, err error) {
+	shown, visible, err := snap.Shown(placed.Path)
+	if err != nil {
+		return r, "", err
+	}
+	r.Shown = shown
+	if !visible && shown == placed.Version && o.expiredEarly(snap, placed, behind) {
+		return r, "the value has expired there already: check its clock", nil
+	}
+	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
+	if err != nil || !stored {
+		return r, "", err
+	}
+	state := o.Mirrors.Progress(placed, r.Shown, visible)
+	r.Stage, r.Unmirrored = max(state.Stage, progress.StageStored), !state.Mirrored
+	if r.Stage < want || want == progress.StageNone {
+		fault = state.Fault
+		if state.Detail != "" && mayRead(state.DetailOf) {
+			fault = state.Detail
+		}
+	}
+	return r, fault, nil
+}
+
+// expiredEarly reports whether a version that shows nothing here is a value that has not expired by the asker's clock. Store and mirrors
+// are done with it, as with a delete, although this host lacks what the asker waits for. If the asker's clock is not known, no expired
+// value is confirmed.
+func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, behind func() (time.Duration, bool)) bool {
+	const noise = time.Second // of a measured skew
+	item, err := snap.Version(placed.Path, placed.Version)
+	if err != nil || item.Expires.IsZero() {
+		return false
+	}
+	by, known := behind()
+	return !known || by > noise && item.Expires.After(o.Now().Add(-by))
+}
+
+// behind returns how far the clock of a host is behind this one's.
+func (o Responder) behind(host record.PublicKey) (by time.Duration, known bool) {
+	if host == o.Self {
+		return 0, true
+	}
+	skew, known := o.Peers.AskerSkew(host)
+	return -skew, known
+}
+
+// peer returns what the network knows of a host, or nil.
+func (o Responder) peer(host record.PublicKey) *apiv1.Peer {
+	id := host.String()
+	for _, p := range o.Peers.Peers() {
+		if p.GetPeerId() == id {
+			return p
+		}
+	}
+	return nil
+}
+
+// Listing calls fn for each path that this agent shows and the reader may read, and returns the number of the other paths.
+func (o Responder) Listing(reader record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error) {
+	rights := o.Store.Policy()
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close()
+	err = snap.Names("/", func(i crdtstore.Item) error {
+		switch {
+		case record.Reserved(i.Path):
+			return nil
+		case !rights.MayReadPath(reader, i.Path):
+			withheld++
+			return nil
+		}
+		return fn(progress.PathVersion{Path: i.Path, Version: i.Version})
+	})
+	return withheld, err
+}
