@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // newRand returns a source whose seed a failing test prints.
 func newRand(t *testing.T) *rand.Rand {
 	t.Helper()
-	return rand.New(rand.NewPCG(testseed.For(t), 0))
+	return rand.New(rand.NewPCG(testkit.Seed(t), 0))
 }
 
 var keyPairs sync.Map // by name: making them takes most of the tests' time

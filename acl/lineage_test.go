@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // child returns the next text after parent, made on an agent. It merges the forks in merged.
@@ -31,7 +31,7 @@ func kept(texts []*Signed) []*Signed {
 
 // Three agents change the policy, meet and merge at random, and keep only what Keeper says. The model remembers all ancestors.
 func TestForksAreFoundWithoutTheTextsBetween(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for seed := range uint64(4) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		first := signed(t, 1, "")

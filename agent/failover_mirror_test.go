@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/agent/rollout"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // remoteReader mirrors /certs, which has the values a and b, from two agents. The second one is cut off.
@@ -81,7 +81,7 @@ func (r remoteReader) await(want string) {
 }
 
 func TestRemoteReaderDoesNotGoBack(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	readers := map[string]func(remoteReader) *mirrors.Mirror{
 		"mirror": func(r remoteReader) *mirrors.Mirror { return r.mirror("pull", r.ahead, r.behind) },
@@ -144,7 +144,7 @@ func TestRemoteMirrorRemembersDeletesBetweenRuns(t *testing.T) {
 }
 
 func TestRemoteMirrorPublishesOverAHiddenValue(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	r := newRemoteReader(t)
 	r.once("both", r.ahead, r.behind)

@@ -15,7 +15,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/keys"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // unevenAgents is a network in which narrow may read /app/public, and wide everything. Both serve TLS.
@@ -92,7 +92,7 @@ func watched(t *testing.T, c *client.Client, prefix string) (paths []string, err
 }
 
 func TestDialNetworkTakesNoPartialList(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	u := newUnevenAgents(t)
 	dial := func() *client.Client {

@@ -14,7 +14,6 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
 )
@@ -32,11 +31,11 @@ func (a *Agent) checkMembership(p *acl.Policy) {
 	case p.Member(self):
 		a.alarms.Clear(alarmcode.NoMember, "")
 	case p.Revoked(self):
-		a.alarms.RaiseFor(cause.Revoked, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
+		a.alarms.RaiseFor(alarmcode.CauseRevoked, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
 	case slices.ContainsFunc(p.File().Retired, func(r acl.Retired) bool { return r.Key == self }):
-		a.alarms.RaiseFor(cause.Retired, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d has retired the key of this host: no peer connects, and nothing is replicated", p.Serial()))
+		a.alarms.RaiseFor(alarmcode.CauseRetired, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d has retired the key of this host: no peer connects, and nothing is replicated", p.Serial()))
 	default:
-		a.alarms.RaiseFor(cause.Unlisted, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit(p)))
+		a.alarms.RaiseFor(alarmcode.CauseUnlisted, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit(p)))
 	}
 }
 
@@ -105,12 +104,12 @@ func (r *running) wayToPolicy() (why, advice string) {
 	}
 	switch {
 	case r.invitation.Key != nil:
-		why, advice = cause.Unreached, r.invitationAdvice()
+		why, advice = alarmcode.CauseUnreached, r.invitationAdvice()
 		if len(lines) == 0 { // behind one name, another new host may answer while the members are cut off
 			lines = append(lines, "no member has let this host in at "+strings.Join(bootstrap, ", "))
 		}
 	case r.config.NetworkToken != "" && len(outlook.Lines) > 0 && !outlook.Reached: // such a fleet names its keys in advance
-		why, advice = cause.Unreached, "this host gets the policy once it reaches a member"
+		why, advice = alarmcode.CauseUnreached, "this host gets the policy once it reaches a member"
 	default:
 		advice = r.agent.howToAdmit(nil)
 	}

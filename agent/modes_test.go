@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/agent/client"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 const madeUpKey = "-----BEGIN PRIVATE KEY-----\nmadeup\n-----END PRIVATE KEY-----\n"
@@ -45,7 +45,7 @@ func (u unevenAgents) writers(t *testing.T) map[string]func(path, value string) 
 }
 
 func TestHostThatMayOnlyWriteOpensNoValue(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	u := newUnevenAgents(t)
 	wide, err := client.Dial(u.wide.config.API.Socket)

@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/agenttest"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // playSystemd returns a function that waits for a notification of the agents in this process.
@@ -53,7 +53,7 @@ func TestAgentNotifiesSystemd(t *testing.T) {
 
 // Units that start after the agent get what was written while it was down. Only the limit of the wait excuses an old value.
 func TestReadyWaitsForTheCatchUp(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	receive := playSystemd(t)
 	n := agenttest.Genesis()
 	one, two := newTestAgent(t, n), newTestAgent(t, n)

@@ -9,7 +9,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
@@ -41,7 +40,7 @@ type workingDirs map[string]bool
 func (w workingDirs) unbound(mirrors []*apiv1.Mirror) string {
 	for _, m := range mirrors {
 		switch {
-		case m.GetCause() == cause.Unbound && (w[m.GetDir()] || m.GetFiles() > 0): // it counts its files when a pass has ended
+		case m.GetCause() == alarmcode.CauseUnbound && (w[m.GetDir()] || m.GetFiles() > 0): // it counts its files when a pass has ended
 			return m.GetDir()
 		case m.GetState() == string(mirror.StateOK):
 			w[m.GetDir()] = true

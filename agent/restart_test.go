@@ -5,18 +5,18 @@ import (
 
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 )
 
 func TestRestartOnlyWhereItRepairs(t *testing.T) {
 	t.Parallel()
-	unbound := []*apiv1.Mirror{{Dir: "/srv/site", State: "halted", Cause: cause.Unbound}}
+	unbound := []*apiv1.Mirror{{Dir: "/srv/site", State: "halted", Cause: alarmcode.CauseUnbound}}
 	worked := workingDirs{}
 	if worked.unbound(unbound) != "" {
 		t.Error("a mirror that halts from the start would restart the agent without end")
 	}
 	worked.unbound([]*apiv1.Mirror{{Dir: "/srv/site", State: "ok"}})
-	if worked.unbound([]*apiv1.Mirror{{Dir: "/srv/site", State: "halted", Cause: cause.Replaced}}) != "" {
+	if worked.unbound([]*apiv1.Mirror{{Dir: "/srv/site", State: "halted", Cause: alarmcode.CauseReplaced}}) != "" {
 		t.Error("a restart for another cause")
 	}
 	if worked.unbound(unbound) != "/srv/site" {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestAnsible holds that the example role parses, and that each task has a name and one module, by its full name.
 func TestAnsible(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, file := range []string{"tasks", "handlers"} {
 		var tasks []map[string]any
 		if err := yaml.Unmarshal([]byte(read(t, filepath.Join("ansible/roles/syncagent", file, "main.yml"))), &tasks); err != nil || len(tasks) == 0 {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func read(t *testing.T, name string) string {
@@ -113,7 +113,7 @@ func TestSysusers(t *testing.T) {
 
 // TestAlerts holds that each rule is complete; that its metrics exist is held where they are made.
 func TestAlerts(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	var file struct {
 		Groups []struct {
 			Name  string

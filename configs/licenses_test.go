@@ -8,11 +8,11 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func TestLicensesAreThoseOfTheLinkedModules(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	files := fstest.MapFS{}
 	for name, text := range map[string]string{

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestPackages builds each kind of package of a stand-in for the program, twice, and looks into it.
@@ -83,7 +83,7 @@ func TestPackages(t *testing.T) {
 
 // TestVersionsSort holds that package managers take a later commit for an upgrade, with tags and without.
 func TestVersionsSort(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, tool := range []string{"dpkg", "dpkg-deb", "sh", "git"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(tool + " is not installed: no package was built")

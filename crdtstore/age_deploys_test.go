@@ -7,7 +7,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/internal/aged"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // deploysOf returns the blocks of a site that b has deployed once a day, with ten deploys in each.
@@ -32,7 +32,7 @@ func TestAge_JoinWantsNoFileThatWasDeletedLongAgo(t *testing.T) {
 
 // All deploys wait for a page that no host has any more, until the last block brings a newer one.
 func TestAge_NoTurnReadsAllDeploys(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const deploys, files = 120, 40
 	n, a, _, _ := three(t, 1)

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/aged"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // These tests take a store across a threshold of age, and count the rows that it reads.
@@ -108,7 +108,7 @@ func TestAge_DayEightReadsABusyPathOnceAnHour(t *testing.T) {
 
 // An earlier release left a timer for each path and hour, and the host was off for a day.
 func TestAge_MissedTimersReadEachPathOnceAndApart(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const paths, versions = 4, int(week / time.Minute)
 	var series []aged.Series
@@ -213,7 +213,7 @@ func TestAge_ExpiredRenewalsLeaveNoRows(t *testing.T) {
 }
 
 func TestAge_JoinReadsRowsInProportionToTheHeartbeats(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const fleet = 4
 	join := func(age time.Duration) int {

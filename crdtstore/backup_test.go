@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func backupOf(t *testing.T, nd *node, reader string) []byte {
@@ -128,7 +128,7 @@ func TestG1_BackupComesBackElsewhere(t *testing.T) {
 }
 
 func TestG7_BackupHoldsWhatItsReaderMayRead(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 2)
 	a := storeToBackUp(n)
@@ -179,7 +179,7 @@ func TestRestoreWithAFurtherPolicy(t *testing.T) {
 }
 
 func TestG10_BackupThatIsNotWholeIsRefused(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 4)
 	a := storeToBackUp(n)

@@ -11,7 +11,7 @@ import (
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // after lets time pass, and gives each node a turn.
@@ -113,7 +113,7 @@ func TestValueThatWasGivenUpStillArrives(t *testing.T) {
 // The line carries one chunk while the writer makes one version. With 6 chunks the writer still has the version that was begun when
 // its last chunk is asked for; with 14 it has dropped it, unless it was the last one of its half minute.
 func TestBusyLargeValueArrivesInBoundedSpace(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		chunks int

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // forge makes a valid block of its own origin on top of the given blocks.
@@ -24,7 +24,7 @@ func (n *testNet) genesisDigest() record.Digest { return record.DigestOf(record.
 
 // TestG10_ManyOriginsCostNothingLater holds that an own block does not grow with the origins that somebody invents.
 func TestG10_ManyOriginsCostNothingLater(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n, a, b, _ := three(t, 1)
 	var parcels []record.Parcel

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // countingKV counts the rows that are read.
@@ -39,7 +39,7 @@ func (v countingView) Scan(prefix, start []byte, down bool, fn func(key, value [
 // TestLateEntriesCostTheSameEach: the entries of the largest write come one by one, each in a turn of its own, in any order.
 // A turn must not read the whole write again for each of them.
 func TestLateEntriesCostTheSameEach(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const slots = 1024
 	n := newTestNet(t, 1)

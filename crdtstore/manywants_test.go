@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestG10_ManyVersionsBecomeReadable: a host gets the right to read a path that was written more often than a transaction
 // has rows. It comes to want all of its versions, and none when it has the newest, in several turns.
 func TestG10_ManyVersionsBecomeReadable(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const inBlock = 250
 	versions := sample(14_000, 30_000)

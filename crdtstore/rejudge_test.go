@@ -7,13 +7,13 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestRowsAreRightAfterAnyPolicies lets policies follow each other while the rows are still being put right by earlier
 // ones, and over restarts. In the end the store is what one is that never knew another policy than the last.
 func TestRowsAreRightAfterAnyPolicies(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const prefixes, paths = 60, 100 // more than a turn looks at
 	n := newTestNet(t, 7)

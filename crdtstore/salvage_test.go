@@ -18,7 +18,7 @@ import (
 	"syncagent/crdtstore/disk/disktest"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // filled is a store on disk with enough rows for several tables, closed, and the rows of a host b that has all of it. To
@@ -95,7 +95,7 @@ func largest(t *testing.T, pattern string) string {
 }
 
 func TestDamagedStoreIsSetAsideAndRebuilt(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	damage := map[string]func(t *testing.T, dir string){
 		"truncated table": func(t *testing.T, dir string) {
@@ -172,7 +172,7 @@ func TestDamagedStoreIsSetAsideAndRebuilt(t *testing.T) {
 // TestEveryFileOfAStoreMayBeDamaged: whatever befalls one of its files, a killed store opens and is equal to the others
 // when it has met them.
 func TestEveryFileOfAStoreMayBeDamaged(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir, b := t.TempDir(), n.start("b", nil)
@@ -257,7 +257,7 @@ func TestWhatTheHostLacksIsNoDamage(t *testing.T) {
 // TestTableBeingWrittenIsNoDamage: a table that was not complete when the agent was killed, or is not yet, belongs to no
 // store, and one that was not named yet, or is not any more, has nothing that the store lacks.
 func TestTableBeingWrittenIsNoDamage(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
@@ -291,7 +291,7 @@ func TestTableBeingWrittenIsNoDamage(t *testing.T) {
 
 // TestRebuildCallsNobody: who opens a store is not ready to be called before Open returns.
 func TestRebuildCallsNobody(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
@@ -319,7 +319,7 @@ func TestRebuildCallsNobody(t *testing.T) {
 // TestSalvageKeepsWhatNobodyElseHas opens a store that lost a single row that load needs: everything else is carried
 // over without any peer.
 func TestSalvageKeepsWhatNobodyElseHas(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
@@ -355,7 +355,7 @@ func flipBit(t *testing.T, dir string) {
 // TestSalvageLosesOneBlockOfATableOnly: an iterator over a table ends at the first bad block, the others are good all
 // the same.
 func TestSalvageLosesOneBlockOfATableOnly(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
@@ -431,7 +431,7 @@ func TestG7_WithdrawnRightLeavesNoByteAfterARestart(t *testing.T) {
 
 // TestScrubSurvivesACrash starts from each state that a crash in a rewrite can leave.
 func TestScrubSurvivesACrash(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()

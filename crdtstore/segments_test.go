@@ -19,7 +19,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // putMany writes values of 4 KB as one write, whose entries lie in a segment.
@@ -93,7 +93,7 @@ func TestSpaceOfDroppedEntriesComesBack(t *testing.T) {
 
 // TestEntriesAreMovedInPieces holds that what is left of large segments is not read into memory at once, and so lies in several.
 func TestEntriesAreMovedInPieces(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n, a, _, _ := three(t, 1)
 	var ops []Op

@@ -6,8 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // crashScenario is something that a host does while its power may fail.
@@ -249,7 +248,7 @@ func runCrash(p crashPoint) (asks int, failure string) {
 // TestG1_EveryCrashImageConverges cuts the power at every write of every scenario, and at every write of the start after
 // it. Whatever of the unsynced commits reached the disk, the host comes back, has what it promised, and becomes equal.
 func TestG1_EveryCrashImageConverges(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	var points []crashPoint
 	for i, scenario := range crashScenarios {
@@ -268,7 +267,7 @@ func TestG1_EveryCrashImageConverges(t *testing.T) {
 	}
 	all, drawn := len(points), sample(6, 200)
 	if !*simAll && all > drawn {
-		seed := cmp.Or(*oneSeed, testseed.For(t)) // -seed=SEED draws the same again
+		seed := cmp.Or(*oneSeed, testkit.Seed(t)) // -seed=SEED draws the same again
 		t.Logf("%d of %d points, drawn by seed %d", drawn, all, seed)
 		r := rand.New(rand.NewPCG(seed, 13))
 		r.Shuffle(all, func(i, j int) { points[i], points[j] = points[j], points[i] })

@@ -15,7 +15,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // The simulation runs whole stores, their own turns, in one goroutine from a seed. Only clock, random numbers, disk and
@@ -337,7 +337,7 @@ func shrink(c simConfig) simConfig {
 
 // TestSimulation runs many seeds. A failure is run again by go test -run TestSimulation -seed=SEED ./crdtstore.
 func TestSimulation(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	first, count := seedsToRun(4, 100)
 	var next atomic.Uint64
@@ -381,7 +381,7 @@ func explainFailure(c simConfig) string {
 
 // TestSimulationIsDeterministic holds that a seed says everything.
 func TestSimulationIsDeterministic(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	first, count := seedsToRun(1, 10)
 	for seed := first; seed < first+count; seed++ {

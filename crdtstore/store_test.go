@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var hosts = []string{"a", "b", "c"}
@@ -236,7 +236,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 }
 
 func TestLargestWriteAndBlockAreCommitted(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	a, b := n.startOn("a", nil, t.TempDir()), n.startOn("b", nil, t.TempDir())

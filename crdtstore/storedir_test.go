@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // moveBehindLink moves a directory to another place, and leaves a symbolic link to it.
@@ -21,7 +21,7 @@ func moveBehindLink(t *testing.T, dir string) {
 }
 
 func TestScrubReplacesNoLink(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for link, rewrites := range map[string]bool{"data": true, "data/store": false} {
 		t.Run(link, func(t *testing.T) {

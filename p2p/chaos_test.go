@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // TestG11_EqualAfterChaos pauses, resumes, stops, restarts, removes and admits members at random while all of them
@@ -21,7 +21,7 @@ func TestG11_EqualAfterChaos(t *testing.T) {
 		if s, err := strconv.Atoi(os.Getenv("SYNCAGENT_TEST_CHAOS")); err == nil {
 			length = time.Duration(s) * time.Second
 		}
-		seed := testseed.For(t)
+		seed := testkit.Seed(t)
 		r := rand.New(rand.NewPCG(seed, 0))
 
 		hs := cluster(t, 4)

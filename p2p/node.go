@@ -21,7 +21,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/internal/firstsync"
-	"syncagent/internal/mesh"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
@@ -34,7 +33,7 @@ import (
 )
 
 const (
-	defaultConnections = mesh.Full
+	defaultConnections = progress.FullMesh
 	defaultLinks       = 6 // about as many other hosts choose this one
 	stopTimeout        = 1500 * time.Millisecond
 )

@@ -15,7 +15,7 @@ import (
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -64,7 +64,7 @@ func TestCompare(t *testing.T) {
 	if err != nil || len(c.Paths) > 0 || !c.SameBlocks || !c.SamePolicy || !c.Settled || c.Here != 3000 || c.There != 3000 || c.Withheld != 1 {
 		t.Fatalf("equal: %+v, %v", c, err)
 	}
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	want := map[string]Difference{}
 	for range 1 + random.IntN(200) {

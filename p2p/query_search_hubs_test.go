@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -35,7 +35,7 @@ func hubsInARow(t *testing.T, shops int) (near, far *agent) {
 }
 
 func TestUndialledFindsAYoungHubAmongManyShops(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtualWithLatency(t, slowLine, func(t *testing.T) {
 		near, far := hubsInARow(t, searchers+1)
 		if !slices.Contains(near.node.Undialled(t.Context()), far.self) {

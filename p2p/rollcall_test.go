@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
 func TestG14_ShopOfALargeFleetMakesItselfKnownAfterACut(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		simulationOf(t).SetStar(0)
 		keys, policy := testMembers(t, rushAbove+2)

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/test/wire"
 )
@@ -56,7 +56,7 @@ func TestInventedRunsHideNoCopy(t *testing.T) {
 }
 
 func TestCopyAtAnotherSite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		after time.Duration
 		hub   int
@@ -109,7 +109,7 @@ func TestCopyAtAnotherSite(t *testing.T) {
 
 // The two copies have different bootstrap hosts, and each dials only a few of the members.
 func TestCopyAmongFewConnections(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		var raised atomic.Bool
 		o := Options{Connections: 2, Alarm: func(code, message string) {

@@ -12,7 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/test/wire"
@@ -85,7 +85,7 @@ func TestLateSearchTakesNoIdleMemberForOff(t *testing.T) {
 }
 
 func TestConnectionStaysWhileItIsOfUse(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, keep := range map[string]func(t *testing.T, a, b *agent, release func()){
 		"one side needs it": func(*testing.T, *agent, *agent, func()) { time.Sleep(untilSpare) },
 		"it carries questions": func(t *testing.T, a, b *agent, release func()) {
@@ -177,7 +177,7 @@ func between(some, others []int) map[wire.Link]bool {
 
 // TestG11_SitesMeetAgainThroughAGatewayThatIsNoBootstrapHost: hosts 0 to 2 are one site, 3 to 5 the other, and only 2 and 3 reach each other.
 func TestG11_SitesMeetAgainThroughAGatewayThatIsNoBootstrapHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		apart, joined := between([]int{0, 1, 2}, []int{3, 4, 5}), between([]int{0, 1, 2}, []int{3, 4, 5})
 		for l := range between([]int{2}, []int{3}) {
@@ -235,7 +235,7 @@ func bookOfTheDead(t *testing.T, keys []ed25519.PrivateKey) string {
 
 // TestG11_PartitionHealsWhereMostMembersAreDead has the default number of links, and loses its bootstrap host for good.
 func TestG11_PartitionHealsWhereMostMembersAreDead(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		const alive = 17
 		keys, policy := testMembers(t, 100)

@@ -18,7 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
@@ -146,7 +146,7 @@ func TestStalledPeerIsPassedBy(t *testing.T) {
 }
 
 func TestSlowReplicaHoldsTheSenderBack(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	ka, kb := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}

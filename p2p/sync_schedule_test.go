@@ -15,7 +15,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -100,7 +100,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 // TestG11_SlowMemberHoldsUpNobody: a new host has begun to sync with a member behind a slow line. What another one has comes
 // before the slow one is done, and in the end all of it is there.
 func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		keys := []ed25519.PrivateKey{testKey(t), testKey(t), testKey(t)}
 		policy := &fakePolicy{Number: 1}

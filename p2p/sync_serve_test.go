@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -139,7 +139,7 @@ func trickle(r io.Reader) {
 // TestSlowReaderCostsLittleAndDelaysNobody: a member that asks for everything and reads its streams at 1 KB a second costs only
 // the memory of bounded queues and stream windows. Others get everything at once.
 func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const many, window = 2000, 1 << 20 // values of 1,800 bytes; what a stream holds before anybody reads it
 	ka, kb, kx := testKey(t), testKey(t), testKey(t)

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestLeftOutMembersAreDialledOnDemand has a host that dials ten members, and others that dial only one.
 func TestLeftOutMembersAreDialledOnDemand(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		keys, policy := testMembers(t, 24)
 		policy.Private = map[string][]record.PublicKey{}

@@ -14,7 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 	"syncagent/test/wire"
@@ -51,7 +51,7 @@ func restingCluster(t *testing.T) []*agent {
 }
 
 func TestConnectionsRestAndLast(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		hs := restingCluster(t)
 		conns := hs[0].node.host.Network().Conns()
@@ -77,7 +77,7 @@ func TestConnectionsRestAndLast(t *testing.T) {
 }
 
 func TestAllHostsNoticeOneThatIsGone(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		hs := restingCluster(t)
 		var others []int
@@ -96,7 +96,7 @@ func TestAllHostsNoticeOneThatIsGone(t *testing.T) {
 
 // TestQuestionFindsADeadConnectionAtRest: `--wait connected` must not wait for it until its timeout.
 func TestQuestionFindsADeadConnectionAtRest(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	virtual(t, func(t *testing.T) {
 		hs := restingCluster(t)
 		other := resting(hs[0], hs)[0]
@@ -181,7 +181,7 @@ func freezable(t *testing.T, h *agent) (address string, frozen *sync.RWMutex) {
 
 // TestFrozenPeerIsSkippedAndKeepsItsConnection needs real sockets: the kernel says whether the peer takes our packets.
 func TestFrozenPeerIsSkippedAndKeepsItsConnection(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	keys, policy := testMembers(t, 2)
 	b := start(t, "b", newFake(keys[1], policy), Options{})

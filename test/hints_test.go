@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 
 // TestHintsQuoteTheirWords holds that a hint can be pasted into a shell, whatever the paths and names in it.
 func TestHintsQuoteTheirWords(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, code := range productSources(t) {
 		for _, word := range unquotedWords(t, name, code) {
 			t.Errorf("%s: a suggested command needs shell.Quote here (syncagent/internal/shell)", word)

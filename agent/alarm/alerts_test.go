@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Each alarm gives exactly one page by the shipped rules if it is urgent, and else none. It also gives exactly one
 // alert with the labels of its host, by which users route.
 func TestAlertsPageForWhatIsUrgent(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 )
 
 const (
@@ -142,9 +141,9 @@ func (g *Clock) look() {
 		g.Alarms.Clear(alarmcode.ClockOff, "")
 		return
 	}
-	why := cause.WrongClock
+	why := alarmcode.CauseWrongClock
 	if refused != "" || agreesWithClock(ahead, skews) {
-		why = cause.TimeAhead
+		why = alarmcode.CauseTimeAhead
 	}
 	g.Alarms.RaiseFor(why, alarmcode.ClockOff, "", g.alarm)
 }

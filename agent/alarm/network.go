@@ -2,7 +2,6 @@ package alarm
 
 import (
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 )
 
 // SetOfNetwork is Set for the alarms of package p2p. Its identity-reused is about other hosts, and must not end the one that the store
@@ -15,6 +14,6 @@ func (a *Alarms) SetOfNetwork(code, message string) {
 	case message == "":
 		a.Clear(code, subject)
 	default:
-		a.RaiseFor(cause.RunsTwice, code, subject, message)
+		a.RaiseFor(alarmcode.CauseRunsTwice, code, subject, message)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 )
 
 // Store passes the alarms of the store on, and gives damage the advice for its cause. It is safe for concurrent use.
@@ -23,8 +22,8 @@ func (s *Store) Set(code, message string) {
 	case code != alarmcode.Corrupt || message == "":
 		s.Alarms.Set(code, message)
 	case s.rebuild.Load():
-		s.Alarms.RaiseFor(cause.DamagedRows, code, "", message)
+		s.Alarms.RaiseFor(alarmcode.CauseDamagedRows, code, "", message)
 	default:
-		s.Alarms.RaiseFor(cause.DamagedValue, code, "", message)
+		s.Alarms.RaiseFor(alarmcode.CauseDamagedValue, code, "", message)
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
-	"syncagent/internal/keyhint"
 	"syncagent/internal/secret"
 )
 
@@ -94,7 +93,7 @@ func (t Target) certificate() (*tls.Certificate, error) {
 	if err := keys.CheckMode(t.Key); err != nil {
 		e := api.Errorf(api.CodeBadKeyFile, "key file: %w", err)
 		if !errors.Is(err, secret.ErrNotAName) {
-			e.Hint = keyhint.Exposed(t.Key)
+			e.Hint = secret.ExposedHint(t.Key)
 		}
 		return nil, e
 	}

@@ -12,7 +12,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/printable"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -130,7 +129,7 @@ func ofTemplate(code string, m *apiv1.Mirror) string {
 	if code == alarmcode.ExpiryUnset { // the file is up to date
 		return "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"
 	}
-	if m.GetCause() == cause.Ended {
+	if m.GetCause() == alarmcode.CauseEnded {
 		return "its service has ended, and has left a file with values that the policy no longer lets this host read"
 	}
 	return "the file is not up to date: syncagent status there says why"

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/fake"
 	"syncagent/agent/fleet"
 	"syncagent/crdtstore"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -35,7 +35,7 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 }
 
 func TestReportSaysThatTheServiceOfATemplateHasEnded(t *testing.T) {
-	m := &apiv1.Mirror{Name: "motd", Prefix: "/", Mode: api.ModeTemplate, State: "held", Cause: cause.Ended}
+	m := &apiv1.Mirror{Name: "motd", Prefix: "/", Mode: api.ModeTemplate, State: "held", Cause: alarmcode.CauseEnded}
 	got := fleet.ForOthers(&apiv1.Alarm{Code: "mirror-held", Subject: "motd", Message: "private"}, []*apiv1.Mirror{m})
 	if !strings.HasPrefix(got.GetMessage(), "its service has ended") {
 		t.Errorf("got %v", got)

@@ -13,7 +13,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 func TestIndexKeys(t *testing.T) {
@@ -111,7 +111,7 @@ func openStore(t *testing.T) *crdtstore.Store {
 
 // Lists by an index are what a filter over the whole list of the same moment gives, whatever is written meanwhile.
 func TestIndexIsExactWhileWritesGoOn(t *testing.T) {
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	store := openStore(t)
 	stop, done := make(chan struct{}), make(chan struct{})

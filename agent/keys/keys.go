@@ -18,7 +18,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/internal/atomicfile"
-	"syncagent/internal/keyhint"
 	"syncagent/internal/record/wire"
 	"syncagent/internal/secret"
 	"syncagent/internal/usertext"
@@ -61,7 +60,7 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 	case err != nil:
 		e := &api.Error{Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("read key file: %v", err)}
 		if errors.Is(err, fs.ErrPermission) {
-			e.Hint = keyhint.UnreadableIdentity(file)
+			e.Hint = secret.UnreadableIdentityHint(file)
 		}
 		return nil, e
 	case len(text) == 0 && !info.Mode().IsRegular():
@@ -72,7 +71,7 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 		return nil, &api.Error{
 			Code:    api.CodeBadKeyFile,
 			Message: fmt.Sprintf("key file %s has mode %04o: others than its owner can use it", file, info.Mode().Perm()),
-			Hint:    keyhint.ExposedIdentity(file),
+			Hint:    secret.ExposedIdentityHint(file),
 		}
 	}
 	all, err := parseKeys(usertext.Clean(text))

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
@@ -44,11 +43,11 @@ func (t alarmTexts) add(code, name, message string) {
 
 // addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
 func (t alarmTexts) addState(name string, state mirror.State, why, because string, before alarmTexts) {
-	if because == cause.Stalled {
+	if because == alarmcode.CauseStalled {
 		t.add(alarmcode.MirrorStalled, name, why)
 		return
 	}
-	if because == cause.Turn { // while backends come and go, the mirror may never be ok
+	if because == alarmcode.CauseTurn { // while backends come and go, the mirror may never be ok
 		return
 	}
 	if state == mirror.StateSyncing {
@@ -79,7 +78,7 @@ func alarmsOf(mirrors []state, before alarmTexts, now time.Time) alarmTexts {
 			found.add(code, name, fault)
 		}
 		held, because := alarmcode.MirrorHeld, found[causesKey][name]
-		wasStopped := found[held][name] != "" && (because == cause.Stopped || because == cause.Services)
+		wasStopped := found[held][name] != "" && (because == alarmcode.CauseStopped || because == alarmcode.CauseServices)
 		if waits := m.status.GetWaits(); wasStopped && waits != "" { // do not blame a value that is gone
 			found.add(held, name, mirror.HeldBack+mirror.WaitsForTurn+waits)
 		}

@@ -19,7 +19,6 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -63,7 +62,7 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 
 func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	t.Parallel()
-	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: cause.Stopped, LastError: mirror.HeldBack + "web1 stopped it"}
+	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: alarmcode.CauseStopped, LastError: mirror.HeldBack + "web1 stopped it"}
 	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), Waits: "web1 is trying it"}
 	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
 	if got := now[alarmcode.MirrorHeld]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
@@ -173,12 +172,12 @@ func TestAlarmGivesTheAdviceForItsCause(t *testing.T) {
 	}
 	set := &Set{o: Options{Alarms: alarm.New(quiet())}, services: services, now: &group{}, keeper: newKeeperBench(t).keeper}
 	for _, c := range []struct{ state, cause, want, not string }{
-		{"held", cause.Removals, "syncagent restore", "acl revert"},
+		{"held", alarmcode.CauseRemovals, "syncagent restore", "acl revert"},
 		{"syncing", "", "syncagent restore", "acl revert"},
-		{"held", cause.Retained, "acl revert", "better value"},
-		{"held", cause.Stopped, "better value", "acl revert"},
+		{"held", alarmcode.CauseRetained, "acl revert", "better value"},
+		{"held", alarmcode.CauseStopped, "better value", "acl revert"},
 		{"held", "of a later release", "acl revert", "syncagent restore"},
-		{"failing", cause.Stalled, "findmnt", "doctor"},
+		{"failing", alarmcode.CauseStalled, "findmnt", "doctor"},
 	} {
 		r := report("/d", "pull")
 		r.Mirror.State, r.Mirror.Cause, r.Mirror.LastError = c.state, c.cause, "why"

@@ -6,13 +6,13 @@ import (
 
 	"syncagent/internal/bubble"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p"
 )
 
 // catchUp ends with the first sync, and without one when it has to.
 func TestCatchUp(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	two := []record.PublicKey{{1}, {2}}
 	synced := p2p.PeerStatus{Member: true, LastSync: time.Unix(1, 0)}

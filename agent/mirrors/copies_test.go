@@ -17,7 +17,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // These tests erase /app/site, whose old version is marked.
@@ -143,7 +143,7 @@ func TestG16_ErasureDisturbsNoMirrorThatIsUpToDate(t *testing.T) {
 }
 
 func TestG16_StoppedChangeKeepsAnErasedVersionForItsMirrorAlone(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, kind := range []hostKind{{rollback: true, swap: true}, {check: true, service: true}, {template: true, rollback: true, service: true}} {
 		t.Run(fmt.Sprintf("%+v", kind), func(t *testing.T) {
 			withErasures(t, func(w *world) {
@@ -178,7 +178,7 @@ func TestG16_StoppedChangeKeepsAnErasedVersionForItsMirrorAlone(t *testing.T) {
 }
 
 func TestG16_NewDirectoryThatNeedsNoErasedVersionIsFilled(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withErasures(t, func(w *world) {
 		w.stopBadSite()
 		w.erase("/app/site")

@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, backends come and go faster than a wave passes.
@@ -102,7 +102,7 @@ func (d *deployment) wantEverywhere(word string) {
 }
 
 func TestG14_DeploymentDrainsNoHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, deletes := range []bool{false, true} {
 		t.Run(fmt.Sprint("deletes=", deletes), func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestG14_DeploymentDrainsNoHost(t *testing.T) {
 }
 
 func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, fault := range map[string]func(*world){
 		"site":    func(w *world) { w.write(map[string]string{"site": "bad"}) },
@@ -159,7 +159,7 @@ func TestG14_DeploymentPassesWhatIsStopped(t *testing.T) {
 }
 
 func TestG14_BackendThatACheckRefusesHoldsUpNoCrowd(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.byChance = true // which backends share a step
 		w.bootAllButLast()
@@ -177,7 +177,7 @@ func TestG14_BackendThatACheckRefusesHoldsUpNoCrowd(t *testing.T) {
 }
 
 func TestG14_DeploymentPassesAValueThatNeverRests(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 8 * time.Second}
 		d.start("10s")
@@ -191,7 +191,7 @@ func TestG14_DeploymentPassesAValueThatNeverRests(t *testing.T) {
 }
 
 func TestG14_DeploymentPassesHostsWithDifferentTemplates(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		for _, h := range w.hosts {
 			h.edit = "{{/* " + h.name + " */}}"
@@ -203,7 +203,7 @@ func TestG14_DeploymentPassesHostsWithDifferentTemplates(t *testing.T) {
 }
 
 func TestG14_DeploymentPassesALongProbe(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 25 * time.Second, deletes: true}
 		d.start("30s")
@@ -212,7 +212,7 @@ func TestG14_DeploymentPassesALongProbe(t *testing.T) {
 }
 
 func TestG14_BackendThatGoesDuringAProbeCostsNoVerdict(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, site := range []string{"bad", "better"} {
 		for _, deletes := range []bool{false, true} {
@@ -242,7 +242,7 @@ func TestG14_BackendThatGoesDuringAProbeCostsNoVerdict(t *testing.T) {
 }
 
 func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute))) // the last version of each half minute stays
@@ -273,7 +273,7 @@ func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
 }
 
 func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 8 * time.Second, refusals: 2}
 		d.start("10s")
@@ -302,7 +302,7 @@ func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
 }
 
 func TestConfirmationOutlastsTheBackendsThatComeDuringAProbe(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 2 * time.Second}
 		d.start("10s")
@@ -322,7 +322,7 @@ func TestConfirmationOutlastsTheBackendsThatComeDuringAProbe(t *testing.T) {
 }
 
 func TestG14_BackendThatRestartsRetriesNoRefusedChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w}
 		d.start("10s")
@@ -339,7 +339,7 @@ func TestG14_BackendThatRestartsRetriesNoRefusedChange(t *testing.T) {
 }
 
 func TestG14_DeploymentRetriesNoRefusedEdit(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, every: 8 * time.Second, refusals: 1}
 		d.start("10s")
@@ -355,7 +355,7 @@ func TestG14_DeploymentRetriesNoRefusedEdit(t *testing.T) {
 }
 
 func TestG14_ExpiryCutsNoHoldShort(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w}
 		d.start("30s")
@@ -369,7 +369,7 @@ func TestG14_ExpiryCutsNoHoldShort(t *testing.T) {
 }
 
 func TestConfirmationForcesNoLaterValueOfANewList(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		first := w.hosts[0]
 		first.edit = `{{ if key "/app/site" | eq "site=bad" }}{{ range ls "/keys" }}{{ .Value }} {{ end }}{{ end }}`
@@ -390,7 +390,7 @@ func TestConfirmationForcesNoLaterValueOfANewList(t *testing.T) {
 }
 
 func TestValueThatWasNeverRenewedOutlastsNoLongProbe(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		grant := putOp("grant", "open")
 		grant.Expires = time.Now().Add(simSettle)
@@ -407,7 +407,7 @@ func TestValueThatWasNeverRenewedOutlastsNoLongProbe(t *testing.T) {
 }
 
 func TestG14_RefusedRolloutGivesNoTurnToAStoppedChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.byChance = true // how often the rollout is retried
 		w.stopBadSite()
@@ -425,7 +425,7 @@ func TestG14_RefusedRolloutGivesNoTurnToAStoppedChange(t *testing.T) {
 
 // Here a deleted backend reaches its expiry before the delete has had its turn.
 func TestG14_DeploymentLeavesAStoppedChangeHeld(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w, deletes: true}
 		d.start("10s")
@@ -444,7 +444,7 @@ func TestG14_DeploymentLeavesAStoppedChangeHeld(t *testing.T) {
 }
 
 func TestG14_BackendsWaitOnlyBrieflyForADeadHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, passes := range map[string]bool{"backend": true, "site": false} {
 		t.Run(name, func(t *testing.T) {
@@ -470,7 +470,7 @@ func TestG14_BackendsWaitOnlyBrieflyForADeadHost(t *testing.T) {
 }
 
 func TestBackendsLeaveAServiceThatIsDown(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w}
 		d.start("10s")
@@ -486,7 +486,7 @@ func TestBackendsLeaveAServiceThatIsDown(t *testing.T) {
 }
 
 func TestG14_WriteAfterARollbackExcusesNoBadChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := deployment{world: w}
 		d.start("30s")

@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
@@ -89,7 +89,7 @@ func (s *services) takeHeld(list *apiv1.HeldFiles) error {
 
 // noteHeld keeps the list true until the next one comes, by a report that the agent has yet to take. The caller holds mu.
 func (s *services) noteHeld(r *apiv1.ReportMirrorRequest) {
-	dir, removed := r.GetMirror().GetDir(), r.GetMirror().GetCause() == cause.Ended && r.GetResult().GetRemovals() > 0
+	dir, removed := r.GetMirror().GetDir(), r.GetMirror().GetCause() == alarmcode.CauseEnded && r.GetResult().GetRemovals() > 0
 	if s.held.byDir == nil || (!removed && !r.GetEnded()) {
 		return
 	}
@@ -107,7 +107,7 @@ func (s *services) noteHeld(r *apiv1.ReportMirrorRequest) {
 }
 
 // reportsHeld reports whether this is no service, but syncagent-services speaking for the files of one that has ended.
-func (one *service) reportsHeld() bool { return one.status.GetCause() == cause.Ended }
+func (one *service) reportsHeld() bool { return one.status.GetCause() == alarmcode.CauseEnded }
 
 // isFollower reports whether this is the mirror of syncagent-services itself.
 func (one *service) isFollower() bool { return one.Prefix == api.ServicesPrefix }

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 )
@@ -36,7 +36,7 @@ func followerReport() *apiv1.ReportMirrorRequest {
 
 func heldReport() *apiv1.ReportMirrorRequest {
 	r := report("/etc/shop.conf", api.ModeTemplate)
-	r.Mirror.Name, r.Mirror.State, r.Mirror.Cause = "shop", "held", cause.Ended
+	r.Mirror.Name, r.Mirror.State, r.Mirror.Cause = "shop", "held", alarmcode.CauseEnded
 	return r
 }
 

@@ -15,7 +15,6 @@ import (
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
-	"syncagent/internal/cause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
@@ -145,7 +144,7 @@ func TestSuccessorOfAHungMirrorIsStalled(t *testing.T) {
 		defer stop()
 		ends.Go(func() { _ = next.runUnlessHung(running, &disk) })
 		time.Sleep(10 * time.Second)
-		if s := next.Status(); s.Cause != cause.Stalled {
+		if s := next.Status(); s.Cause != alarmcode.CauseStalled {
 			t.Errorf("while the old one hangs: %+v", s)
 		}
 		time.Sleep(20 * hang)

@@ -11,7 +11,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -93,7 +92,7 @@ func (k *keeper) look(mirrors []state, now time.Time) {
 		m := &mirrors[i]
 		key := cmp.Or(m.key, m.status.GetDir()) + " " + m.status.GetPrefix()
 		runs := m.goodVersions()
-		mayStayBehind := m.guarded || m.gate != nil || m.good.known || len(runs) > 0 || m.status.GetCause() == cause.NoRoom
+		mayStayBehind := m.guarded || m.gate != nil || m.good.known || len(runs) > 0 || m.status.GetCause() == alarmcode.CauseNoRoom
 		if k.mirrors[key] == nil && !mayStayBehind {
 			continue
 		}

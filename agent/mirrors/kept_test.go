@@ -12,9 +12,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -130,7 +129,7 @@ func TestKeeperIgnoresAMirrorThatTakesEveryChange(t *testing.T) {
 
 func TestKeeperFreezesAPlainMirrorWhileItWaitsForRoom(t *testing.T) {
 	b, held, works := newKeeperBench(t), appMirror(mirror.StateHeld), appMirror(mirror.StateOK)
-	held.status.Cause = cause.NoRoom
+	held.status.Cause = alarmcode.CauseNoRoom
 	works.good.known = false
 	since := b.now
 	b.looks(1, held)
@@ -159,7 +158,7 @@ func TestAlarmOfWavesNamesTheDeadlineForNewHosts(t *testing.T) {
 
 // Many writes in one half minute push a version out of the history, as a week does.
 func TestLostDirectoryGetsGoodFilesThatLeftTheHistory(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h, good := w.hosts[0], w.state()
 		w.boot(h)

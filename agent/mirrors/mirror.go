@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/hostlock"
 	"syncagent/agent/source"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/shell"
@@ -228,11 +228,11 @@ func (one *Mirror) Status() mirror.Status {
 		if s.LastError != "" && len(s.Problems) == 1 { // of its only file
 			s.LastError = s.Problems[0].Reason
 		}
-		if s.Cause == cause.Unwritable {
-			s.Cause = cause.Unrendered
+		if s.Cause == alarmcode.CauseUnwritable {
+			s.Cause = alarmcode.CauseUnrendered
 		}
 		if s.State == mirror.StateIncomplete && s.Files > 0 && one.template.HasWithdrawn() {
-			s.Cause = cause.Withdrawn
+			s.Cause = alarmcode.CauseWithdrawn
 		}
 	}
 	named := len(s.Stopped) == 1 && len(s.Problems) == 1 && s.Problems[0].Path == s.Stopped[0]
@@ -249,10 +249,10 @@ func (one *Mirror) Status() mirror.Status {
 		one.amend(&s)
 	}
 	if why := one.stalled(); why != "" {
-		s.State, s.LastError, s.Cause = mirror.StateFailing, why, cause.Stalled
+		s.State, s.LastError, s.Cause = mirror.StateFailing, why, alarmcode.CauseStalled
 	}
 	if one.closed != "" {
-		s.State, s.LastError, s.Cause = mirror.StateFailing, one.closed, cause.Closed
+		s.State, s.LastError, s.Cause = mirror.StateFailing, one.closed, alarmcode.CauseClosed
 	}
 	if one.paused {
 		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""

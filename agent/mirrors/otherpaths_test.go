@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, a change makes a template read other paths than its last good text has.
@@ -21,7 +21,7 @@ func (w *world) listOnlyWithGoodSite() {
 }
 
 func TestG14_BackendsPassARefusedTextThatDoesNotListThem(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.listOnlyWithGoodSite()
 		w.register("backend1", "good")
@@ -48,7 +48,7 @@ func TestG14_BackendsPassARefusedTextThatDoesNotListThem(t *testing.T) {
 }
 
 func TestPathOfTheLastGoodTextCountsUntilAnotherTextHasPassed(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.listOnlyWithGoodSite()
 		w.stopBadSite()

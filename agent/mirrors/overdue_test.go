@@ -14,7 +14,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -102,7 +102,7 @@ func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 }
 
 func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := worldOf(t, 1, nil)

@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // The hosts of these tests renew nothing by themselves, so each test decides who sees which version first.
@@ -45,7 +45,7 @@ func (w *world) registerWhileOthersAreOff(address string) {
 }
 
 func TestG14_HostsThatSawOtherFirstVersionsTakeAGoodValue(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.registerWhileOthersAreOff("good")
 		w.wantCurrent(w.started()...)
@@ -60,7 +60,7 @@ func TestG14_HostsThatSawOtherFirstVersionsTakeAGoodValue(t *testing.T) {
 }
 
 func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.registerWhileOthersAreOff("bad")
 		w.wantBadOn(1)
@@ -73,7 +73,7 @@ func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *te
 }
 
 func TestReturnToTheBytesOfTheFilesRunsNoCommand(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, renewedFor := range map[string]time.Duration{"known from the history": 0, "known from the table": simSettle} {
 		t.Run(name, func(t *testing.T) {
 			withHosts(t, func(w *world) {
@@ -103,7 +103,7 @@ func (w *world) timesRun() (n int) {
 }
 
 func TestG14_DeleteOfABackendWaitsWithTheRestOfItsWrite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		lease := putOp("leased", "good")
 		lease.Expires = time.Now().Add(24 * time.Hour)
@@ -122,7 +122,7 @@ func TestG14_DeleteOfABackendWaitsWithTheRestOfItsWrite(t *testing.T) {
 
 // A template that lets the value expire on time has to record each renewal, for a restart.
 func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		h.keeps = true
@@ -147,7 +147,7 @@ func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
 }
 
 func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.stopBadSite()
 		for name, address := range map[string]string{"backend1": "good", "backend2": "bad"} {
@@ -168,7 +168,7 @@ func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
 }
 
 func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, repair := range []string{"good", "better"} { // the first gives the text that the hosts have
 		t.Run(repair, func(t *testing.T) {
 			withHosts(t, func(w *world) {
@@ -216,7 +216,7 @@ func (w *world) wantLoaded(word string, most int) {
 }
 
 func TestG14_BackendsThatComeTogetherAreToldApart(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		site      string
 		addresses []string
@@ -247,7 +247,7 @@ func TestG14_BackendsThatComeTogetherAreToldApart(t *testing.T) {
 }
 
 func TestG14_BackendsPassARefusedEditOfTheTemplate(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.register("backend1", "good")
@@ -272,7 +272,7 @@ func TestG14_BackendsPassARefusedEditOfTheTemplate(t *testing.T) {
 
 // An agent has no record of renewals after an upgrade, either.
 func TestBackendStaysBehindAStoppedChangeWhenTheRenewalsAreLost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.stopBadSite()
 		w.backends.ttl = noisyTTL
@@ -292,7 +292,7 @@ func TestBackendStaysBehindAStoppedChangeWhenTheRenewalsAreLost(t *testing.T) {
 }
 
 func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.register("backend1", "good")
@@ -328,7 +328,7 @@ func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
 
 // The other host is asked about more paths than fit into a question, and has refused one that is neither the newest nor the oldest.
 func TestG14_RefusalOfAnyPathOfALargeChangeCounts(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts[0].only = "site"
 		w.bootAllButLast()
@@ -343,7 +343,7 @@ func TestG14_RefusalOfAnyPathOfALargeChangeCounts(t *testing.T) {
 }
 
 func TestG14_BackendAndChangeThatComeTogetherAreToldApart(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, c := range []struct{ site, backend, want string }{
 		{"bad", "good", "backend=good crt=0 key=0 logo=0 site=good"},
 		{"better", "bad", "crt=0 key=0 logo=0 site=better"},
@@ -367,7 +367,7 @@ func TestG14_BackendAndChangeThatComeTogetherAreToldApart(t *testing.T) {
 
 // A value also gets a new version without a new text when it returns to a host that was cut off.
 func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.stopBadSite()
 		w.settle(map[string]string{"site": "bad"})
@@ -378,7 +378,7 @@ func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
 }
 
 func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts[2].hostKind = hostKind{idle: true, second: true} // only the first host can tell it about the site
 		w.bootAllButLast()
@@ -397,7 +397,7 @@ func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
 }
 
 func TestG14_SecondTypoDoesNotReleaseTheRestOfAWrite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.spanningChangeOf("bad")
@@ -428,7 +428,7 @@ func (w *world) wantNoKeys(when string) {
 
 // Only the first host can tell a host whose service has never seen the site.
 func TestG14_ServiceThatIsDownBeforeATypoReleasesNoPartOfAWrite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.hosts[1].stopService()
@@ -450,7 +450,7 @@ func TestG14_ServiceThatIsDownBeforeATypoReleasesNoPartOfAWrite(t *testing.T) {
 
 // The first host has failed before the write, so only the waiting host itself knows that the write is stopped.
 func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[1]
 		w.stopBadSite()
@@ -478,7 +478,7 @@ func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
 }
 
 func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.boot(h)
@@ -496,7 +496,7 @@ func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {
 
 // The second mirror of a waiting host learns of the repair only at its next look.
 func TestWaitForARepairDoesNotFailBecauseOfAnotherMirror(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.hosts[1].stopService()

@@ -9,12 +9,12 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestManyMirrors needs some seconds, or a quarter of an hour if something looks at all pairs or reads a shared directory again.
 func TestManyMirrors(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	dir := t.TempDir()
 	text := bytes.NewBufferString("triggers:\n")
 	for i := range 1000 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // wantRunOn requires that so many hosts have run their command with a word.
@@ -34,7 +34,7 @@ func (w *world) block(h *simHost, name string) (unblock func()) {
 }
 
 func TestG14_FailedRolloutDoesNotExcuseTheNextChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.beginRollout("bad")
@@ -46,7 +46,7 @@ func TestG14_FailedRolloutDoesNotExcuseTheNextChange(t *testing.T) {
 }
 
 func TestG14_HostsThatCouldNotWriteAChangeWaitForAnotherTurn(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.byChance = true
 		w.bootAllButLast()
@@ -73,7 +73,7 @@ func TestG14_HostsThatCouldNotWriteAChangeWaitForAnotherTurn(t *testing.T) {
 }
 
 func TestG14_HostThatCanWriteOnlyHalfOfAChangeStopsNobody(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.block(w.hosts[0], "a-crt") // the commands compare the key with the first crt

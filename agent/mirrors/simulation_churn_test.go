@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // While a bad site is in the store, hosts go off and return, and unrelated files are written. The site reaches two hosts at most, and
 // its repair reaches all. The flags are those of TestG14_SimulatedHosts.
 func TestG14_SimulatedChurn(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

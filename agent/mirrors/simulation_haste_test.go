@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Here nothing has time to settle: writes, restarts and the repair come in the middle of trials, rollbacks and retries. Some services
@@ -20,7 +20,7 @@ import (
 //
 // The flags -hosts.seed and -hosts.seeds choose the seeds.
 func TestG14_SimulatedHaste(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
 )
@@ -48,7 +48,7 @@ func (n largeNetwork) run(t *testing.T, kind hostKind, test func(*world)) {
 }
 
 func inLargeNetworks(t *testing.T, kind hostKind, test func(*world)) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, n := range largeNetworks {
 		t.Run(name, func(t *testing.T) {
@@ -83,7 +83,7 @@ func (h *simHost) answer(set *Set, asker *simHost, question []byte) []byte {
 }
 
 func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) {
 		w.settle(map[string]string{"site": "better"})
@@ -103,7 +103,7 @@ func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
 }
 
 func TestFollowersAreCalledAndNeedNotKeepAsking(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, kind := range map[string]hostKind{"in the agent": {rollback: true}, "as a service": {rollback: true, service: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestG14_RefusalOutlivesItsHostAmongFollowers(t *testing.T) {
 
 // The first host may die of a change before any gate has noticed it. Its question is then the only sign that it was running.
 func TestG14_HostThatAsksAndVanishesIsWaitedFor(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) {
 		first, others := w.hosts[0], w.hosts[1:]

@@ -17,7 +17,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // The law: events that bring nothing new change nothing. A scenario runs twice. In the second run the backends renew a short TTL, the
@@ -217,7 +217,7 @@ func (w *world) wantWritesWhole() {
 
 // The seeds of TestG14_SimulatedHosts draw their events. This scenario has all that the law was made for.
 func TestG14_EventsThatBringNothingNewChangeNothing(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, kinds := range map[string][]hostKind{
 		"mirrors":   {{rollback: true, second: true}, {rollback: true, second: true, service: true}, {rollback: true, second: true, both: true}},

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
@@ -18,7 +18,7 @@ import (
 // The tests here are about hosts that cannot judge a change: they are off, or their service is down.
 
 func TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.boot(w.hosts[3])
 		good := w.stopBadSite()
@@ -64,17 +64,17 @@ func (w *world) killInTurn(end func(*simHost)) {
 }
 
 func TestG14_ChangeThatKillsHostsReachesTwo(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) { w.killInTurn((*simHost).switchOff) }, hostKind{probe: true})
 }
 
 func TestG14_ChangeThatKillsTheMirrorsProcessReachesTwo(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) { w.killInTurn(func(h *simHost) { h.stopService() }) }, hostKind{probe: true, service: true})
 }
 
 func TestG14_VanishedHostCountsAfterAWriteThatAllHostsMissed(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.write(map[string]string{"site": "bad"})
@@ -92,7 +92,7 @@ func TestG14_VanishedHostCountsAfterAWriteThatAllHostsMissed(t *testing.T) {
 
 // The service is down when the next write is tried, but not for a reason that has nothing to do with the change.
 func TestG14_WriteDuringATrialDoesNotExcuseTheChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.makeFrail(w.hosts[0])
@@ -105,7 +105,7 @@ func TestG14_WriteDuringATrialDoesNotExcuseTheChange(t *testing.T) {
 
 // The other hosts are off while the first two fall ill, so only these two can say what happened.
 func TestG14_HostsThatAChangeTookDownSaySoAfterAWriteAndARestart(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.boot(w.hosts[3])
 		w.bootAllButLast()
@@ -129,7 +129,7 @@ func TestG14_HostsThatAChangeTookDownSaySoAfterAWriteAndARestart(t *testing.T) {
 
 // The repair is a file that the refused change did not have.
 func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.settle(map[string]string{"crt": "1"})
@@ -140,7 +140,7 @@ func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 }
 
 func TestG14_AddedFileRepairsWhileTheSecondHostIsOff(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.settle(map[string]string{"crt": "1"})
@@ -156,7 +156,7 @@ func TestG14_AddedFileRepairsWhileTheSecondHostIsOff(t *testing.T) {
 }
 
 func TestG14_FirstHostWhoseServiceHasDied(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.makeIll(w.hosts[0])
@@ -180,7 +180,7 @@ func (w *world) takeTwoServicesDown() {
 }
 
 func TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.takeTwoServicesDown()
 		w.wantBadOn(2)
@@ -188,7 +188,7 @@ func TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts(t *testing.T) {
 }
 
 func TestG14_RepairPassesTwoServicesThatStayDown(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.takeTwoServicesDown()
 		w.settle(map[string]string{"site": "better"})
@@ -197,7 +197,7 @@ func TestG14_RepairPassesTwoServicesThatStayDown(t *testing.T) {
 }
 
 func TestG14_RepairDuringTheTrialPassesTheServiceThatWentDown(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.makeFrail(w.hosts[0])
@@ -208,7 +208,7 @@ func TestG14_RepairDuringTheTrialPassesTheServiceThatWentDown(t *testing.T) {
 }
 
 func TestG14_RestartDuringATrialDoesNotBlameTheChangeForADeadService(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		h := w.hosts[0]
@@ -224,7 +224,7 @@ func TestG14_RestartDuringATrialDoesNotBlameTheChangeForADeadService(t *testing.
 
 // The host was off before the repair was written, so it cannot have it.
 func TestG14_RepairWaitsForNoHostThatHasJustGoneOff(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.makeFrail(w.hosts[0])
@@ -239,7 +239,7 @@ func TestG14_RepairWaitsForNoHostThatHasJustGoneOff(t *testing.T) {
 
 // Hosts whose service is down keep retrying, so the next write may find either of them in the middle of that.
 func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	memory, steps := openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet()), wave.Steps{"1", "all"}
 	first, second, now := wave.ID{1}, wave.ID{2}, time.Now()
@@ -280,7 +280,7 @@ func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
 
 // The others run a later version than the one that the first host has refused, but that does not show a fault of the host.
 func TestG14_HostThatMissedTheRepairStopsTheNextBadChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, writes := range map[string][2]map[string]string{
 		"replaced": {{"site": "bad"}, {"site": "better"}},
 		"added to": {{"crt": "1"}, {"key": "1"}},
@@ -308,7 +308,7 @@ func TestG14_HostThatMissedTheRepairStopsTheNextBadChange(t *testing.T) {
 }
 
 func TestG14_HostThatRefusesWhatTheOthersRunStopsNobody(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts[1].hostKind, w.hosts[2].hostKind = hostKind{lenient: true}, hostKind{lenient: true}
 		w.bootAllButLast()

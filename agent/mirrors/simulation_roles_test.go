@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -30,7 +30,7 @@ func (w *world) vouches(path string, v record.Version) bool {
 }
 
 func TestG14_HostVouchesOnlyForValuesThatItHasRun(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		for _, h := range w.hosts {
 			h.edit, h.hold = `{{ $ignored := keyOrDefault "/default" "" }}`, "10s"
@@ -59,7 +59,7 @@ func TestG14_HostVouchesOnlyForValuesThatItHasRun(t *testing.T) {
 }
 
 func TestG14_NewHostTakesNoStoppedValueFromHostsThatIgnoreIt(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		const shows, ignores = `{{ key "/default" }}`, `{{ $ignored := key "/default" }}`
 		for i, edit := range []string{shows, ignores, ignores, shows} {
@@ -79,7 +79,7 @@ func TestG14_NewHostTakesNoStoppedValueFromHostsThatIgnoreIt(t *testing.T) {
 // The third host is the canary of its role. It is still probing, so nobody has announced a stop.
 func TestG14_NewHostTakesNoValueThatTheCanaryIsTrying(t *testing.T) {
 	const shows = `{{ key "/default" }}`
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, others := range map[string]string{
 		"others do not read it":   "",
@@ -107,7 +107,7 @@ func TestG14_NewHostTakesNoValueThatTheCanaryIsTrying(t *testing.T) {
 }
 
 func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		late := w.hosts[2]
@@ -135,7 +135,7 @@ func TestG14_RolloutOfOnePartReleasesTheRestOfAWrite(t *testing.T) {
 }
 
 func TestG14_RunningRolloutOfOnePartKeepsTheRestOfAWriteOnlyAfterARefusal(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for logo, goesOn := range map[string]bool{"good": true, "bad": false} {
 		t.Run(logo, func(t *testing.T) {
 			withHosts(t, func(w *world) {
@@ -158,7 +158,7 @@ func TestG14_RunningRolloutOfOnePartKeepsTheRestOfAWriteOnlyAfterARefusal(t *tes
 
 // The gate of a service can see a rollout before its mirror does.
 func TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.boot(h)

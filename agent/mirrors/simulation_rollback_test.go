@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // loseBackupDuringTrial waits until the first host has the state of the store, and removes what it needs to go back: while it runs, or
@@ -34,7 +34,7 @@ func (w *world) loseBackupDuringTrial(crash bool) {
 }
 
 func TestG14_ChangeWhoseBackupIsLostStaysOnTheFirstHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	changes := map[string]map[string]string{"write": {"site": "bad"}, "removal": {"key": ""}}
 	for name, change := range changes {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // The tests here let a rollout meet a stopped change of the same path.
@@ -20,7 +20,7 @@ func (w *world) wantAll(state string) {
 }
 
 func TestG13_RolloutDoesNotSplitAStoppedChange(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		good := w.state()
@@ -40,7 +40,7 @@ func TestG13_RolloutDoesNotSplitAStoppedChange(t *testing.T) {
 }
 
 func TestG13_TakingBackAfterABadWriteOfTheSamePath(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		good := w.state()

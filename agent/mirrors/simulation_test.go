@@ -22,7 +22,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/bubble"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p"
 )
 
@@ -55,7 +55,7 @@ const (
 )
 
 func TestG14_SimulatedHosts(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

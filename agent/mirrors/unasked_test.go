@@ -11,7 +11,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -230,7 +230,7 @@ func purgeAheadOfOthers(w *world) {
 }
 
 func TestChangesWithoutAPut(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range unaskedCases() {
 		t.Run(c.name, func(t *testing.T) {

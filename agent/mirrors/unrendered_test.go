@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, a write leaves a template that cannot be rendered.
 
 func TestG14_WriteThatCannotBeRenderedIsHeldByAllMirrors(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		for _, h := range w.hosts {
 			h.edit = `{{ if key "/app/site" | regexMatch "bad" }}{{ key "/nowhere" }}{{ end }}`
@@ -34,7 +34,7 @@ func TestG14_WriteThatCannotBeRenderedIsHeldByAllMirrors(t *testing.T) {
 
 // Only the first host fails to render the write. The others must not wait for it for ever.
 func TestTemplateThatFailsOnlyOnTheFirstHostHoldsNoKeysElsewhere(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts[0].edit = `{{ if key "/app/logo" | regexMatch "new" }}{{ key "/nowhere" }}{{ end }}`
 		w.bootAllButLast()
@@ -51,7 +51,7 @@ func TestTemplateThatFailsOnlyOnTheFirstHostHoldsNoKeysElsewhere(t *testing.T) {
 
 // The backend has had its turn on that host. The earlier write has not, and nobody must wait for a verdict on it.
 func TestHostThatCannotRenderAWriteIsNotTakenToTryIt(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts[0].edit = `{{ if key "/app/logo" | regexMatch "new" }}{{ key "/nowhere" }}{{ end }}`
 		w.bootAllButLast()

@@ -7,11 +7,11 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		w.hosts = w.hosts[:2]
 		asker, h := w.hosts[0], w.hosts[1]

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // holdLogo has the first host refuse the site of a write. The second one takes only the logo of that write, and comes late.
@@ -25,7 +25,7 @@ func (w *world) holdLogo() (refuser, late *simHost) {
 }
 
 func TestG14_RepairOfAnotherPartReleasesTheWrite(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	repair := func(w *world) { w.settle(map[string]string{"site": "better"}) }
 	for name, between := range map[string]func(w *world, refuser, late *simHost){
@@ -61,7 +61,7 @@ func TestG14_RepairOfAnotherPartReleasesTheWrite(t *testing.T) {
 }
 
 func TestG14_RefusalOfAnotherPartOutlastsItsMirror(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		refuser, late := w.holdLogo()
 		refuser.stopService()

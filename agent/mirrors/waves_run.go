@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/sync/mirror"
 )
 
@@ -74,7 +74,7 @@ func (g *waveGate) note(s *state) {
 		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
 	}
 
-	onlyEditsStay := s.status.GetCause() == cause.Edited && s.status.GetPending() == 0 // only local edits differ from the store
+	onlyEditsStay := s.status.GetCause() == alarmcode.CauseEdited && s.status.GetPending() == 0 // only local edits differ from the store
 	works := (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace()
 	fails := (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing
 	switch {

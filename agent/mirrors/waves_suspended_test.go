@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, backends are refused behind a stopped change.
@@ -32,7 +32,7 @@ func (w *world) refuseStarting(h *simHost) (accept func()) {
 }
 
 func TestG14_BackendThatPassesLaterReachesAllHosts(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		refuser, backends int
@@ -70,7 +70,7 @@ func TestG14_BackendThatPassesLaterReachesAllHosts(t *testing.T) {
 }
 
 func TestG14_RefusalOfABackendOutlivesItsHostAndTheChangeBeforeIt(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := behindBadSite(w)
 		for _, name := range []string{"wrong1", "wrong2", "wrong3"} {
@@ -92,7 +92,7 @@ func TestG14_RefusalOfABackendOutlivesItsHostAndTheChangeBeforeIt(t *testing.T) 
 }
 
 func TestG14_RestOfARefusedBatchGetsAnotherTry(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := behindBadSite(w)
 		right, wrong := putOp("right", "up"), putOp("wrong", "bad")
@@ -108,7 +108,7 @@ func TestG14_RestOfARefusedBatchGetsAnotherTry(t *testing.T) {
 }
 
 func TestG14_NewBackendsPostponeNoRetry(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := behindBadSite(w)
 		accept := w.refuseStarting(w.hosts[0])
@@ -126,7 +126,7 @@ func TestG14_NewBackendsPostponeNoRetry(t *testing.T) {
 }
 
 func TestG14_ServiceThatRecoversTakesAllItsBackends(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	withHosts(t, func(w *world) {
 		d := behindBadSite(w)
 		w.makeIll(w.hosts[2])

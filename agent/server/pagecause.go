@@ -5,38 +5,37 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/cause"
 	"syncagent/internal/lazyregexp"
 )
 
 // causeTexts are for every viewer. They name no path, and reveal no more than the hint for the cause, which is public.
 var causeTexts = map[string]string{
-	cause.Removals:     "too many files would be removed at once",
-	cause.Retained:     "files are no longer in the store, but nobody deleted them",
-	cause.NoRight:      "the policy no longer lets this host read the mirror's files",
-	cause.Withdrawn:    "the file of a template has values that this host may no longer read",
-	cause.Ended:        "a service has ended, and left files that this host may no longer read",
-	cause.NoRoom:       "the disk has no room for a large file of the change",
-	cause.Edited:       "the check fails if a local edit or removal is undone, so it stays",
-	cause.Stopped:      "a wave, a rollout or another host has stopped the change",
-	cause.Services:     "a change of the services file was stopped",
-	cause.Refused:      "the change failed its check, command or probe",
-	cause.Drifted:      "files differ from their values, and the mirror only reports drift",
-	cause.Unwritable:   "some paths could not be mirrored",
-	cause.Unrendered:   "the file of a template could not be updated",
-	cause.Replaced:     "the mirror no longer recognizes its directory",
-	cause.Link:         "the mirror's directory is reached through a symbolic link",
-	cause.Unbound:      "the mirror's directory was replaced, and the new one is not writable until a restart",
-	cause.Closed:       "the mirror's settings cannot work on this host",
-	cause.DamagedValue: "a stored value is corrupt, and is fetched again from other hosts",
-	cause.DamagedRows:  "the database is corrupt, and is rebuilt at the next start",
-	cause.Revoked:      "the key of this host was revoked",
-	cause.Retired:      "the key of this host was retired",
-	cause.Unlisted:     "the policy does not list this host as a member",
-	cause.Unreached:    "this host has not received the policy from a member yet",
-	cause.RunsTwice:    "two running hosts use the identity of one member",
-	cause.WrongClock:   "the clocks of this host and other hosts differ by more than five minutes",
-	cause.TimeAhead:    "the agent's clock is ahead of the system clock",
+	alarmcode.CauseRemovals:     "too many files would be removed at once",
+	alarmcode.CauseRetained:     "files are no longer in the store, but nobody deleted them",
+	alarmcode.CauseNoRight:      "the policy no longer lets this host read the mirror's files",
+	alarmcode.CauseWithdrawn:    "the file of a template has values that this host may no longer read",
+	alarmcode.CauseEnded:        "a service has ended, and left files that this host may no longer read",
+	alarmcode.CauseNoRoom:       "the disk has no room for a large file of the change",
+	alarmcode.CauseEdited:       "the check fails if a local edit or removal is undone, so it stays",
+	alarmcode.CauseStopped:      "a wave, a rollout or another host has stopped the change",
+	alarmcode.CauseServices:     "a change of the services file was stopped",
+	alarmcode.CauseRefused:      "the change failed its check, command or probe",
+	alarmcode.CauseDrifted:      "files differ from their values, and the mirror only reports drift",
+	alarmcode.CauseUnwritable:   "some paths could not be mirrored",
+	alarmcode.CauseUnrendered:   "the file of a template could not be updated",
+	alarmcode.CauseReplaced:     "the mirror no longer recognizes its directory",
+	alarmcode.CauseLink:         "the mirror's directory is reached through a symbolic link",
+	alarmcode.CauseUnbound:      "the mirror's directory was replaced, and the new one is not writable until a restart",
+	alarmcode.CauseClosed:       "the mirror's settings cannot work on this host",
+	alarmcode.CauseDamagedValue: "a stored value is corrupt, and is fetched again from other hosts",
+	alarmcode.CauseDamagedRows:  "the database is corrupt, and is rebuilt at the next start",
+	alarmcode.CauseRevoked:      "the key of this host was revoked",
+	alarmcode.CauseRetired:      "the key of this host was retired",
+	alarmcode.CauseUnlisted:     "the policy does not list this host as a member",
+	alarmcode.CauseUnreached:    "this host has not received the policy from a member yet",
+	alarmcode.CauseRunsTwice:    "two running hosts use the identity of one member",
+	alarmcode.CauseWrongClock:   "the clocks of this host and other hosts differ by more than five minutes",
+	alarmcode.CauseTimeAhead:    "the agent's clock is ahead of the system clock",
 }
 
 // preamble matches what a message says before its cause: which mirror failed, how many paths it concerns, or what the agent does now.

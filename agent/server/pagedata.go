@@ -19,8 +19,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/mesh"
 	"syncagent/internal/printable"
+	"syncagent/internal/progress"
 )
 
 // The page is one HTML document without outside references. It is complete without JavaScript, which only keeps it up to date.
@@ -99,7 +99,7 @@ type pagePrefix struct {
 type pageChange struct{ Time, What, Path, By, Size string }
 
 // Way says how the hosts of Relayed were reached.
-func (v *pageData) Way() string { return mesh.Way(len(v.GetPeers())) }
+func (v *pageData) Way() string { return progress.WayToAsk(len(v.GetPeers())) }
 
 // render returns the page, or one of pageSections. Direction marks in paths and errors are spelled out.
 func (v *pageData) render(name string) ([]byte, error) {
@@ -130,7 +130,7 @@ func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
 		}
 		if !p.GetConnected() && row.State != "away" {
 			v.Relayed++
-			if !mesh.IsPartial(len(s.GetPeers())) {
+			if !progress.IsPartialMesh(len(s.GetPeers())) {
 				row.RTT = "relayed"
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/crdtstore"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 )
 
@@ -222,7 +222,7 @@ func TestStatusPageSpellsOutDirectionMarks(t *testing.T) {
 func TestPageSaysWhyAChangeIsHeld(t *testing.T) {
 	text := shownPage(t, publicStatus(&apiv1.StatusResponse{
 		Alarms:  []*apiv1.Alarm{{Code: "mirror-held", Subject: "web", Message: "SECRET"}, {Code: "mirror-held", Subject: "/SECRET"}},
-		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: cause.Stopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
+		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: alarmcode.CauseStopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
 	}), false)
 	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(web)") || !strings.Contains(text, "another host has stopped the change") {
 		t.Error(text)

@@ -16,7 +16,6 @@ import (
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
-	"syncagent/internal/statename"
 )
 
 // keptDeletes is how many of the newest deletes a deleteLog remembers at least. It never has more than twice as many.
@@ -44,7 +43,7 @@ type deleteLog struct {
 // newDeleteLog returns an empty log. Its file lies in stateDir, and is named after target, the mirror's directory or file.
 func newDeleteLog(stateDir, target string) deleteLog {
 	return deleteLog{
-		file: statename.Path(stateDir, target, ".deletes"), keep: keptDeletes,
+		file: atomicfile.StatePath(stateDir, target, ".deletes"), keep: keptDeletes,
 		last: map[string]record.Version{}, unsaved: map[string]record.Version{},
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.yaml.in/yaml/v3"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 const pipelineFile = "../../configs/github-actions.yml"
 
 // TestClient builds the program as it is for macOS, and runs it and the example pipeline against a real agent.
 func TestClient(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	client := filepath.Join(dir, "client")

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Each call of the command line initialises every package that is linked, so those that nothing here needs stay out.
 func TestCommandLinksNoUnusedTransports(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // loggedRows returns the files of a DB that was killed after some commits, all of which are in its log, and the log.
@@ -44,7 +44,7 @@ func loggedRows(t *testing.T, commits int) (dir, name string, log []byte) {
 
 // TestWhatACrashLeavesInALogIsNoDamage cuts a log off anywhere, and leaves pages behind the place unwritten.
 func TestWhatACrashLeavesInALogIsNoDamage(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 1))
 	dir, name, log := loggedRows(t, 50)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestCloseWaitsForAMerge: the store is closed while badger still merges tables for a caller that has given up.
 // Close has to wait, or the merge reads unmapped memory and the process dies.
 func TestCloseWaitsForAMerge(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	b := openTestBadger(t, dir)

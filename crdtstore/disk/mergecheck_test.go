@@ -13,7 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // dueForAMerge returns a DB whose mergers rest until resume is called. It has enough tables for a merge, and rows for several new ones.
@@ -116,7 +116,7 @@ func TestFailedMergeKeepsAllRows(t *testing.T) {
 }
 
 func TestMergeThatBadgerBeginsIsTriedAgain(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	db, rows, resume := dueForAMerge(t)
 	before := tableFiles(t, db)
 	stop := breakTables(t, true, noSync)
@@ -131,7 +131,7 @@ func TestMergeThatBadgerBeginsIsTriedAgain(t *testing.T) {
 }
 
 func TestMergeWaitsOnAFullDisk(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	db, rows, resume := dueForAMerge(t)
 	full := playFullDisk(t)
 	full.Store(true)

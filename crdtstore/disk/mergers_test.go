@@ -10,7 +10,7 @@ import (
 	"github.com/dgraph-io/ristretto/v2/z"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // mergersRun asks badger itself.
@@ -22,7 +22,7 @@ func mergersRun(db *DB) bool {
 }
 
 func TestMergersRunOnlyWhileThereIsWork(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	db := openTestBadger(t, t.TempDir())
 	await := func(what string, ok func() bool) {

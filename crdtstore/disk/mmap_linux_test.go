@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestNewMappingsHaveBlocks holds that badger never writes to a page without a block: it also notices when
@@ -100,7 +100,7 @@ func checkRows(t *testing.T, b *DB, n int) {
 
 // TestDiskFillsUp holds that a store whose disk fills up refuses commits in time, is read meanwhile, and goes on.
 func TestDiskFillsUp(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	full := playFullDisk(t)
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -146,7 +146,7 @@ func TestDiskFillsUp(t *testing.T) {
 // TestStartOnAFullDisk holds that a store which was killed can be opened and read on a full disk, again and again, and that
 // what is committed there is on the disk as soon as there is space.
 func TestStartOnAFullDisk(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	full := playFullDisk(t)
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

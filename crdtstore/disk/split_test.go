@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func openTestBadger(t *testing.T, dir string) *DB {
@@ -64,7 +64,7 @@ func showsGeneration(b *DB, want int) error {
 // TestG5_SplitCommitIsAllOrNothing looks at a commit of several transactions at every step of it, in the store itself and
 // as a start finds it that a kill at this step makes due.
 func TestG5_SplitCommitIsAllOrNothing(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	b := openTestBadger(t, dir)
@@ -167,7 +167,7 @@ func TestSplitCommitThatFailsIsTheLast(t *testing.T) {
 // TestLogsOfLargerMemtables holds that a store opens that an agent with larger memtables was killed on, and also if a
 // start was killed that had cut its logs to what is in them.
 func TestLogsOfLargerMemtables(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	db, err := startBadger(newGuard(dir), oldMemtable, slog.New(slog.DiscardHandler))

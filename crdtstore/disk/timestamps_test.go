@@ -7,12 +7,12 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // A view shows its moment, whatever is committed and compacted meanwhile. Once it is closed, what only it could see goes.
 func TestViewShowsItsMoment(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // A view uses its cursors again, and steps to keys that are near. Whatever was scanned before, a scan must find the rows of a sorted list.
 func TestScansDoNotDependOnEarlierOnes(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	db := openTestBadger(t, t.TempDir())
 	defer db.Close() //nolint:errcheck // the test is over
 	held := map[string]bool{}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"syncagent/internal/cause"
 )
 
 var update = flag.Bool("update", false, "write the alarms into docs/alarms.md, docs/operations.md and configs/alerts.yml")
@@ -30,7 +28,7 @@ func TestTable(t *testing.T) {
 			}
 		}
 	}
-	if Hint(MirrorHeld, "of a later release") != Of(MirrorHeld).Hint || Hint(MirrorFailing, cause.Link) == Of(MirrorFailing).Hint {
+	if Hint(MirrorHeld, "of a later release") != Of(MirrorHeld).Hint || Hint(MirrorFailing, CauseLink) == Of(MirrorFailing).Hint {
 		t.Error("only a known cause has advice of its own")
 	}
 }

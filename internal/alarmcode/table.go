@@ -1,7 +1,5 @@
 package alarmcode
 
-import "syncagent/internal/cause"
-
 // The urgencies. An alarm without one can wait for the next working day.
 var (
 	refusesWrites = Urgency{Pages: true, Text: "now: the host refuses writes"}
@@ -24,7 +22,7 @@ var (
 		Hint: "with the admin key: syncagent acl admit NAME; after a change of `admins`: syncagent acl log, then acl " +
 			"revert SERIAL --admin-key FILE",
 		ByCause: map[string]string{
-			cause.Unreached: "this host has to reach a member: check the agents and firewalls at the bootstrap addresses; syncagent doctor tries them",
+			CauseUnreached: "this host has to reach a member: check the agents and firewalls at the bootstrap addresses; syncagent doctor tries them",
 		},
 	})
 	NoMember = define(Kind{
@@ -34,11 +32,11 @@ var (
 		Hint: "if that is a mistake: syncagent acl admit NAME, with the admin key; if its key was revoked, join again with " +
 			"a new identity (`--dir`)",
 		ByCause: map[string]string{
-			cause.Revoked: "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN " +
+			CauseRevoked: "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN " +
 				"--dir DIR)",
-			cause.Retired: "if that is a mistake, remove its `retired` line from the policy, and run syncagent acl apply FILE --drop; or set " +
+			CauseRetired: "if that is a mistake, remove its `retired` line from the policy, and run syncagent acl apply FILE --drop; or set " +
 				"this host up again with a new key, and run syncagent acl admit NAME --replace",
-			cause.Unlisted: "if that is a mistake: syncagent acl admit NAME, with the admin key",
+			CauseUnlisted: "if that is a mistake: syncagent acl admit NAME, with the admin key",
 		},
 	})
 	BadPolicy = define(Kind{
@@ -194,8 +192,8 @@ var (
 			"continue",
 		Hint: "fix the time service of this host; if the agent's clock is still ahead afterwards, run syncagent doctor --reset-clock",
 		ByCause: map[string]string{
-			cause.WrongClock: "compare the clocks of the hosts (date -u), and fix the time service where it is wrong",
-			cause.TimeAhead:  "if the clock of this host is right, run syncagent doctor --reset-clock; otherwise fix its time service",
+			CauseWrongClock: "compare the clocks of the hosts (date -u), and fix the time service where it is wrong",
+			CauseTimeAhead:  "if the clock of this host is right, run syncagent doctor --reset-clock; otherwise fix its time service",
 		},
 	})
 	Corrupt = define(Kind{
@@ -204,8 +202,8 @@ var (
 		Hint: "check the disk. If the message says \"fetched again\", the repair is automatic; restart the agent later to clear the " +
 			"alarm. Otherwise restart it now: it rebuilds its store",
 		ByCause: map[string]string{
-			cause.DamagedValue: "check the disk; the repair is automatic. Restart the agent later to clear the alarm",
-			cause.DamagedRows:  "check the disk, and restart the agent now: it rebuilds its store",
+			CauseDamagedValue: "check the disk; the repair is automatic. Restart the agent later to clear the alarm",
+			CauseDamagedRows:  "check the disk, and restart the agent now: it rebuilds its store",
 		},
 	})
 	MergeFailed = define(Kind{
@@ -283,7 +281,7 @@ var (
 		Hint: "if the disk of this host was restored, restart the agent: it has its writes back from the others; if two hosts use the " +
 			"identity, stop one, remove its identity.key, and run syncagent join there again",
 		ByCause: map[string]string{
-			cause.RunsTwice: "a host was copied with its identity.key, and --wait covers only one of the two: stop the copy and give it its own " +
+			CauseRunsTwice: "a host was copied with its identity.key, and --wait covers only one of the two: stop the copy and give it its own " +
 				"identity, see /usr/share/doc/syncagent/docs/recovery.md; if nobody made a copy, revoke the key",
 		},
 	})
@@ -312,9 +310,9 @@ var (
 		Hint: "restore the directory; if it moved, set `dir` to the one in the message; to accept it as it is: syncagent mirror reset " +
 			"NAME",
 		ByCause: map[string]string{
-			cause.Replaced: "restore or mount the directory; to accept it as it is: syncagent mirror reset NAME",
-			cause.Link:     "set `dir` to the directory that the message names, then run syncagent reload",
-			cause.Unbound: "restart the agent (systemctl restart syncagent), and do not reset the mirror; if deployments replace " +
+			CauseReplaced: "restore or mount the directory; to accept it as it is: syncagent mirror reset NAME",
+			CauseLink:     "set `dir` to the directory that the message names, then run syncagent reload",
+			CauseUnbound: "restart the agent (systemctl restart syncagent), and do not reset the mirror; if deployments replace " +
 				"the directory, name its parent in ReadWritePaths=",
 		},
 	})
@@ -328,20 +326,20 @@ var (
 			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
 			"(--all-hosts: on every host)",
 		ByCause: map[string]string{
-			cause.Removals: "if the values were deleted by mistake: syncagent restore PREFIX --at TIME, or put the files back that " +
+			CauseRemovals: "if the values were deleted by mistake: syncagent restore PREFIX --at TIME, or put the files back that " +
 				"this host publishes (mode pull fetches them); if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
-			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
+			CauseRetained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
-			cause.Ended: "if this host left its group or lost the right by mistake: syncagent acl revert SERIAL; if the files should " +
+			CauseEnded: "if this host left its group or lost the right by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
-			cause.NoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
+			CauseNoRoom: "free space on the disk of data_dir (syncagent status has its alarm), or delete the large value; to go on " +
 				"without that file: syncagent mirror confirm NAME",
-			cause.Edited: "if the edit or removal is right, as after the purge of a package: put or delete the value; syncagent status there " +
+			CauseEdited: "if the edit or removal is right, as after the purge of a package: put or delete the value; syncagent status there " +
 				"shows what the check printed. To bring the stored files back all the same: syncagent mirror confirm NAME",
-			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
+			CauseStopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
 				"there says why; if a check refused it, run the check there by hand, since a local file may be the cause; " +
 				"only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",
-			cause.Services: "publish the services again, corrected if need be: syncagent services apply FILE; if no admin made this " +
+			CauseServices: "publish the services again, corrected if need be: syncagent services apply FILE; if no admin made this " +
 				"change, syncagent history PATH names its author",
 		},
 	})
@@ -358,15 +356,15 @@ var (
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
-			cause.Refused: "write a better value, or repair the command: syncagent status on that host shows what it printed; " +
+			CauseRefused: "write a better value, or repair the command: syncagent status on that host shows what it printed; " +
 				"if a check refused it, run the check there by hand, since a local file may be the cause",
-			cause.Drifted: "make the file and its value equal again, or fix what the message names: the mirror only reports the " +
+			CauseDrifted: "make the file and its value equal again, or fix what the message names: the mirror only reports the " +
 				"difference",
-			cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +
+			CauseUnwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +
 				"the mirror tries again",
-			cause.Withdrawn: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
+			CauseWithdrawn: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
 				"the file: syncagent mirror confirm NAME",
-			cause.Unrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
+			CauseUnrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
 				"that host says which",
 		},
 	})
@@ -439,9 +437,9 @@ var (
 		Hint: "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the " +
 			"message says",
 		ByCause: map[string]string{
-			cause.NoRight: "if this host lost the right to read the prefix by mistake: syncagent acl revert SERIAL; if the files should " +
+			CauseNoRight: "if this host lost the right to read the prefix by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
-			cause.Closed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists " +
+			CauseClosed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists " +
 				"all errors",
 		},
 	})

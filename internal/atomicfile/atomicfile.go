@@ -1,5 +1,5 @@
-// Package atomicfile writes small state files so that a crash or a power cut leaves the old content or the new one, never a part.
-// Its functions block until the disk has the data.
+// Package atomicfile names small state files, and writes them so that a crash or a power cut leaves the old content or the new one,
+// never a part. Its functions block until the disk has the data.
 package atomicfile
 
 import (

@@ -1,4 +1,4 @@
-// Package children runs child processes in a program that may be process 1 of a container.
+// Package children runs child processes in a program that may be process 1 of a container, and keeps a daemon's timer slack from them.
 //
 // Process 1 inherits every process whose parent has ended, and must collect its exit status, or it stays a zombie. ReapOrphans does that,
 // and leaves alone the children that Start started, whose status their callers need. A program that calls ReapOrphans must start all
@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/pause"
-	"syncagent/internal/timerslack"
 )
 
 var (
@@ -30,7 +29,7 @@ var (
 func Start(cmd *exec.Cmd) (wait func() error, err error) {
 	starting.RLock()
 	defer starting.RUnlock()
-	if err := timerslack.Original(cmd.Start); err != nil {
+	if err := withOriginalSlack(cmd.Start); err != nil {
 		return nil, err
 	}
 	pid := cmd.Process.Pid

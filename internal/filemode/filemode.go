@@ -1,4 +1,5 @@
-// Package filemode decides which permission bits of a file become the mode of a value, for mirrors and imports alike. It only computes.
+// Package filemode decides which permission bits of a file become the mode of a value, for mirrors and imports alike, and says why a file
+// becomes private. It only computes.
 package filemode
 
 import "io/fs"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // The simulation runs the rounds of several hosts in single steps, in a random order. It has the real Decide, and models of the stores,
@@ -274,7 +274,7 @@ func (s *simulation) run() error {
 }
 
 func TestG17_SimulatedHosts(t *testing.T) {
-	first, restarts := testseed.For(t), 0
+	first, restarts := testkit.Seed(t), 0
 	for n := range uint64(*seeds) {
 		s := newSimulation(first + n)
 		if err := s.run(); err != nil {

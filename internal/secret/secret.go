@@ -1,6 +1,6 @@
 // Package secret recognises a key that was given in place of the name of its file. CI systems hold secrets as variables, so this
-// mistake is common, and an error that repeats the name would put the key into the job's log. Nothing here blocks for longer than
-// a call of stat.
+// mistake is common, and an error that repeats the name would put the key into the job's log. It also says how to repair the
+// permissions of a key file. Nothing here blocks for longer than a call of stat.
 package secret
 
 import (

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -168,7 +168,7 @@ func TestEditThatLosesToAnOldVersionIsKept(t *testing.T) {
 // the end all are equal, and every edit that a mirror could have seen is in the tree or in the history.
 func TestModel_ThreeDirectoriesBecomeEqualAndNoEditIsLost(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for run := range 4 * *rounds {
 		first := pushBench(t, ModeBoth)

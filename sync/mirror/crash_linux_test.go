@@ -16,8 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
@@ -307,7 +306,7 @@ func (d *crashDisk) leftovers(dir string) (left []string) {
 }
 
 func TestG8_G9_CrashAtEveryOperation(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range crashCases {
 		t.Run(c.name, func(t *testing.T) {
@@ -319,7 +318,7 @@ func TestG8_G9_CrashAtEveryOperation(t *testing.T) {
 }
 
 func (c *crashCase) run(t *testing.T) {
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	start := c.begin(t)
 	before, tried := start.seen("/m/out"), start.seen("/m/out")

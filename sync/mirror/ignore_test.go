@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // renderInto returns a mirror of one file in the bench's directory, as a template has.
@@ -87,7 +87,7 @@ func TestExcludedBadNameIsNoProblem(t *testing.T) {
 // Whatever happens on both sides, and whenever the patterns change, a pass leaves an excluded path as it is on both sides.
 func TestModel_ExcludedPathsStayOnBothSides(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	names := []string{"a", "b", "d/e", "d/f"}
 	for run := range 6 * *rounds {
 		r := rand.New(rand.NewPCG(seed, uint64(run)))

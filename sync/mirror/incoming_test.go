@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
-	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -196,7 +196,7 @@ func TestChangeIsHeldUntilThereIsRoom(t *testing.T) {
 		b.after(time.Minute, "held 1.js=x page=1")
 		b.restart()
 		b.after(time.Minute, "held 1.js=x page=1")
-		if s := b.m.Status(); s.Cause != cause.NoRoom || s.Pending != 2 || !strings.Contains(s.LastError, "/p/2.js") {
+		if s := b.m.Status(); s.Cause != alarmcode.CauseNoRoom || s.Pending != 2 || !strings.Contains(s.LastError, "/p/2.js") {
 			b.t.Errorf("status: %+v", s)
 		}
 		for _, path := range []string{"/p/page", "/p/1.js"} {
@@ -292,9 +292,9 @@ func TestLastFilesWaitForTheLargeFileThatReplacesThem(t *testing.T) {
 		b.after(2*time.Second, "syncing 1.js=x page=1")
 		archive.NoRoom = true
 		b.source.expect(archive)
-		heldFor(cause.NoRoom)
+		heldFor(alarmcode.CauseNoRoom)
 		b.m.SkipWithoutRoom()
-		heldFor(cause.Removals)
+		heldFor(alarmcode.CauseRemovals)
 		b.source.expect()
 		b.src.write(put("/p/2.tar", "x"))
 		b.after(0, "ok 2.tar=x")

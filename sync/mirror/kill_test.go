@@ -19,8 +19,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -163,7 +162,7 @@ func readStep(top string) (int, error) {
 // A mirror that is killed anywhere leaves whole files, and the next one puts everything right: the tree equals the
 // source, nothing is left over, and the trigger has seen the last state.
 func TestG8_G9_KilledAnywhere(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for kind, kills := range map[string]int{"plain": 12, "guarded": 8, "swapping": 8} {
 		t.Run(kind, func(t *testing.T) {
@@ -174,7 +173,7 @@ func TestG8_G9_KilledAnywhere(t *testing.T) {
 }
 
 func testKilledAnywhere(t *testing.T, kills int, kind string) {
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	top := t.TempDir()
 	if stateIsApart() {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/filter"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
@@ -317,7 +317,7 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	case errors.Is(err, ErrHalted):
 		state, why = StateHalted, rootdir.CauseOf(err)
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES):
-		why = cause.Denied
+		why = alarmcode.CauseDenied
 	}
 	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()

@@ -9,14 +9,14 @@ import (
 	"os"
 	"testing"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/sync/trigger"
 )
 
 // A directory is in use before its mirror starts. Nobody chooses an owner or a mode, so whatever happens, no file gets another one.
 func TestModel_FilesInUseKeepOwnerAndMode(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	judge := []string{"judge"}
 	kinds := []Options{
 		{}, {Check: judge, CheckInPlace: true}, {Trial: judge}, {Swap: SwapDirectory}, {Swap: SwapDirectory, Trial: judge},

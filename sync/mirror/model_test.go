@@ -12,8 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // model is a deliberately simple idea of what a mirror may do to a directory.
@@ -144,9 +143,9 @@ func (m *model) check() error {
 }
 
 func TestModel_HaveBecomesWantAndForeignFilesStay(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	for run := range 10 * *rounds {
 		m := &model{
 			b: newBench(t), r: rand.New(rand.NewPCG(seed, uint64(run))),

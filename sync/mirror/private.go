@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/private"
+	"syncagent/internal/filemode"
 	"syncagent/sync/mirror/internal/statedir"
 )
 
@@ -32,14 +32,14 @@ func (l *ledger) wantsPrivate() bool {
 	if l.o.renders() {
 		return !l.desired.Files[l.o.File].KeepsMode
 	}
-	return private.Is(l.o.fileMode())
+	return filemode.KeepsOthersOut(l.o.fileMode())
 }
 
 // notePrivate remembers those of the placed files that have become private.
 func (l *ledger) notePrivate(placed []staged) {
 	added := false
 	for _, f := range placed {
-		if f.temp == "" || private.Is(f.oldMode) || !private.Is(f.item.Desired.Mode) || l.wantsPrivate() {
+		if f.temp == "" || filemode.KeepsOthersOut(f.oldMode) || !filemode.KeepsOthersOut(f.item.Desired.Mode) || l.wantsPrivate() {
 			continue
 		}
 		l.loadPrivate()
@@ -75,7 +75,7 @@ func (l *ledger) savePrivate() {
 func (l *ledger) privateNotes() []string {
 	l.loadPrivate()
 	before := len(l.madePrivate)
-	var left []private.Change
+	var left []filemode.PrivateChange
 	for _, path := range slices.Sorted(maps.Keys(l.madePrivate)) {
 		change, lasts := l.privateChange(path)
 		if !lasts {
@@ -94,7 +94,7 @@ func (l *ledger) privateNotes() []string {
 }
 
 // describePrivate returns the note for the first of the changes, if there is one.
-func describePrivate(left []private.Change) []string {
+func describePrivate(left []filemode.PrivateChange) []string {
 	switch len(left) {
 	case 0:
 		return nil
@@ -105,9 +105,9 @@ func describePrivate(left []private.Change) []string {
 }
 
 // privateChange describes what has happened to a file; false if that needs no note any more.
-func (l *ledger) privateChange(path string) (c private.Change, lasts bool) {
+func (l *ledger) privateChange(path string) (c filemode.PrivateChange, lasts bool) {
 	former := l.madePrivate[path]
-	c = private.Change{Path: filepath.Join(l.o.Dir, path), From: former.Mode, Cause: private.Cause{Value: l.o.absolute(path)}}
+	c = filemode.PrivateChange{Path: filepath.Join(l.o.Dir, path), From: former.Mode, Cause: filemode.PrivateCause{Value: l.o.absolute(path)}}
 	info, err := os.Stat(c.Path)
 	if err != nil || l.wantsPrivate() || time.Since(former.Until) > statedir.ReplacedFor {
 		return c, false
@@ -116,5 +116,5 @@ func (l *ledger) privateChange(path string) (c private.Change, lasts bool) {
 	if l.kind.renderer != nil {
 		c.Cause, c.Rendered = l.kind.renderer.PrivateCause(), true
 	}
-	return c, private.Is(c.To)
+	return c, filemode.KeepsOthersOut(c.To)
 }

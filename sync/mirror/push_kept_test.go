@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -117,7 +117,7 @@ func TestFileThatWasEmptiedAndClosedIsPublished(t *testing.T) {
 }
 
 func TestFilesThatAreAlwaysOpenArePublishedWhenTheyRest(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.opt.AlwaysOpen = []string{"list", "n*"}
 		b.opt.Recheck = time.Second
@@ -131,7 +131,7 @@ func TestFilesThatAreAlwaysOpenArePublishedWhenTheyRest(t *testing.T) {
 }
 
 func TestEmptiedFileDelaysOthersOnlyAtFirst(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.opt.Recheck = time.Second
 		stop := b.start(b.mirror())

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -94,7 +94,7 @@ func TestLongWaitForAnOpenFileRaisesAnAlarm(t *testing.T) {
 }
 
 func TestEmptiedOpenFileIsNamedWithoutThePeriodicCheck(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.opt.Recheck, b.opt.AlwaysOpen = time.Hour, []string{"list"}
 		m := b.run()
@@ -162,7 +162,7 @@ func TestEmptiedFileOfAnotherUserWaitsAcrossARestart(t *testing.T) {
 }
 
 func TestUnreadableDirectoryFailsForAsLongAsItIs(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.write("news/a", "1")
 		m, closed := b.withClosed("news")

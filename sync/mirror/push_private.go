@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/private"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -35,7 +34,7 @@ func (h *hazards) noteFile(i *plan.Item) {
 	if i.IsExposed() {
 		h.exposed[i.Path] = true
 	}
-	isOpenHere := !private.Is(i.OnDisk.Mode) && !i.Closed.Private() && !i.OnDisk.Forced.Valid
+	isOpenHere := !filemode.KeepsOthersOut(i.OnDisk.Mode) && !i.Closed.Private() && !i.OnDisk.Forced.Valid
 	if isOpenHere && !i.IsPublic() {
 		h.privateValues[i.Path] = true
 	}
@@ -72,27 +71,27 @@ func (h *hazards) describeExposed() string {
 	for shelter != "." && h.closedAt(layout.Parent(shelter)).Private() {
 		shelter = layout.Parent(shelter)
 	}
-	return private.Exposed(filepath.Join(h.o.Dir, first), filepath.Join(h.o.Dir, shelter))
+	return filemode.ExposedAlarm(filepath.Join(h.o.Dir, first), filepath.Join(h.o.Dir, shelter))
 }
 
 // privateNotes returns the note about these files. The pass may have changed the mode of the file or of the value since noteFile.
 func (h *hazards) privateNotes() []string {
-	if private.Is(h.o.fileMode()) { // a choice
+	if filemode.KeepsOthersOut(h.o.fileMode()) { // a choice
 		return nil
 	}
-	var changes []private.Change
+	var changes []filemode.PrivateChange
 	for _, path := range slices.Sorted(maps.Keys(h.privateValues)) {
 		stored := fs.FileMode(h.desired.Files[path].SourceMode)
-		if stored == 0 || !private.Is(stored) || h.todo.isMarked(path) {
+		if stored == 0 || !filemode.KeepsOthersOut(stored) || h.todo.isMarked(path) {
 			continue
 		}
 		file := filepath.Join(h.o.Dir, path)
 		info, err := h.disk.Lstat(file)
-		if err != nil || private.Is(info.Mode()) {
+		if err != nil || filemode.KeepsOthersOut(info.Mode()) {
 			continue
 		}
-		changes = append(changes, private.Change{
-			Path: "on other hosts, " + file, From: info.Mode().Perm(), To: stored, Cause: private.Cause{Value: h.o.absolute(path)},
+		changes = append(changes, filemode.PrivateChange{
+			Path: "on other hosts, " + file, From: info.Mode().Perm(), To: stored, Cause: filemode.PrivateCause{Value: h.o.absolute(path)},
 		})
 		if len(changes) == 2 { // the note does not count them
 			break

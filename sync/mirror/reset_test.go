@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -101,7 +101,7 @@ func TestReadOnlyCopyOfTheDirectoryAsksForARestart(t *testing.T) {
 		}
 		d.missing = true
 		err := m.Once(t.Context())
-		if mode == ModePush && err != nil || mode != ModePush && rootdir.CauseOf(err) != cause.Unbound {
+		if mode == ModePush && err != nil || mode != ModePush && rootdir.CauseOf(err) != alarmcode.CauseUnbound {
 			t.Errorf("mode %s: error %v", mode, err)
 		}
 		d.missing = false

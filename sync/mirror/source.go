@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/internal/erasure"
-	"syncagent/internal/private"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
@@ -186,7 +186,7 @@ type renderer interface {
 	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
 	LastValues() Values
 	NeedsWithdrawn() bool
-	PrivateCause() private.Cause
+	PrivateCause() filemode.PrivateCause
 	Placed(text record.Version)
 	Expired(by time.Time) map[string]time.Time
 	WithoutExpired(ctx context.Context, expired map[string]time.Time) (File, error)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
@@ -197,7 +197,7 @@ func (s *session) report(void string) {
 	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", reasons)
 	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
 	if onlyWaits && !s.stepper.IsStopped() {
-		mainCause = cmp.Or(mainCause, cause.Turn)
+		mainCause = cmp.Or(mainCause, alarmcode.CauseTurn)
 	}
 	tooOpen := slices.DeleteFunc([]string{s.widerFiles.describe(), s.hazards.describeExposed()}, func(text string) bool { return text == "" })
 	files, notes := s.j.FileCount(), append(s.notes(), tooOpen...)
@@ -240,25 +240,25 @@ func (s *session) mainCause(stopped bool, reasons map[string]string) string {
 	found := s.todo.found()
 	switch {
 	case s.delayer.delay() == step.LongDelay:
-		return cause.NoRoom
+		return alarmcode.CauseNoRoom
 	case s.denial.err != nil && len(found.held)+len(found.retained) > 0:
-		return cause.NoRight
+		return alarmcode.CauseNoRight
 	case len(found.held) > 0:
-		return cause.Removals
+		return alarmcode.CauseRemovals
 	case len(found.retained) > 0:
-		return cause.Retained
+		return alarmcode.CauseRetained
 	case stopped:
-		return cause.Stopped
+		return alarmcode.CauseStopped
 	case len(reasons) == 0:
 		return ""
 	case onlyEditsStay(reasons):
-		return cause.Edited
+		return alarmcode.CauseEdited
 	case s.stepper.Standing().Pending.Refused, s.loader.lastFailure() != "":
-		return cause.Refused
+		return alarmcode.CauseRefused
 	case len(found.drifted) == len(reasons):
-		return cause.Drifted
+		return alarmcode.CauseDrifted
 	}
-	return cause.Unwritable
+	return alarmcode.CauseUnwritable
 }
 
 // notes returns what the operator has to know, although nothing failed.

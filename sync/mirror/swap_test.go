@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"syncagent/internal/pause"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
@@ -406,7 +406,7 @@ func TestSwapCopiesNoDirectoryBeforeItsCommand(t *testing.T) {
 
 // A large change goes live although one of its paths changes all the time, and the source forgets what that had.
 func TestSwapOfManyFilesWhileOneChanges(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	b := swapBench(t)
 	for _, dir := range []string{"old", "new"} {

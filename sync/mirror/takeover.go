@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"syncagent/internal/private"
+	"syncagent/internal/filemode"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -76,7 +76,7 @@ func (at *site) keptOfLink(d plan.Desired, path string, k plan.Kept) plan.Kept {
 	target, err := os.Stat(filepath.Join(at.o.Dir, path))
 	switch {
 	case errors.Is(err, fs.ErrPermission): // not even this process may look at it
-	case err != nil || !target.Mode().IsRegular() || !private.Is(target.Mode()):
+	case err != nil || !target.Mode().IsRegular() || !filemode.KeepsOthersOut(target.Mode()):
 		return k
 	case at.dir.top.Trusts(tree.AttrsOf(link).UID):
 		owner := tree.AttrsOf(target)
@@ -90,7 +90,7 @@ func (at *site) keptOfLink(d plan.Desired, path string, k plan.Kept) plan.Kept {
 
 // keepsMode reports whether the mode of a file that is taken over has a say in the mode of a version.
 func keepsMode(d plan.Desired, old fs.FileMode) bool {
-	return d.Unchosen() || d.KeepsMode || (d.YieldsToFile() && private.Is(old))
+	return d.Unchosen() || d.KeepsMode || (d.YieldsToFile() && filemode.KeepsOthersOut(old))
 }
 
 // keptAtFirst returns what is kept of a file that the mirror takes over. That is nothing if a new file would be the same.
@@ -140,7 +140,7 @@ func (at *site) followsMode(i plan.Item, old plan.Predecessor) bool {
 	case i.Base.Kept.Mode == 0:
 		return false
 	case d.KeepsMode:
-		return !private.Is(old.Mode) && !d.Private()
+		return !filemode.KeepsOthersOut(old.Mode) && !d.Private()
 	case d.Unchosen():
 		return at.o.publishes() && old.Mode != i.Base.Mode
 	}

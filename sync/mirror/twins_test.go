@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
@@ -98,7 +98,7 @@ func TestPathsThatShareAFileAreReported(t *testing.T) {
 // Without a local change, a mirror never writes to its source, however the paths are spelled; and it shows one value of each group.
 func TestModel_IgnoringCaseChangesNothingInTheSource(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	names := []string{"ab", "Ab", "AB", "d/x", "D/x", "d/X", "D/y"}
 	for run := range 4 * *rounds {
 		r := rand.New(rand.NewPCG(seed, uint64(run)))

@@ -9,7 +9,7 @@ import (
 	"text/template"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // allocatedBy returns the bytes that the process allocates while fn runs. Its callers are not parallel tests.
@@ -23,7 +23,7 @@ func allocatedBy(fn func()) uint64 {
 
 // Each of these would take gigabytes if it were refused only after the call.
 func TestG10_TemplatesAreRefusedBeforeTheCall(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	const prefix = `{{ $a := sprig_repeat 4000000 "<" }}{{ $l := sprig_until 250000 }}`
 	many := strings.Repeat(" $a", 300)
 	cases := map[string]string{
@@ -112,7 +112,7 @@ func collect(t testing.TB, loop string, n int) {
 
 // Collecting entries must not measure all earlier ones at each step.
 func TestCollectingIsLinear(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, loop := range collecting {
 		small, large := allocatedBy(func() { collect(t, loop, 300) }), allocatedBy(func() { collect(t, loop, 3000) })
 		if large > 15*small {

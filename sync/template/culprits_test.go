@@ -11,7 +11,7 @@ import (
 
 	"syncagent/internal/bubble"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -33,7 +33,7 @@ func (s countingStore) List(prefix string, texts bool, fn func(Value) error) err
 }
 
 func TestManySuspectsTakeFewRenderings(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const many, few = 60, 20
 	r := newRestarted(t, false)

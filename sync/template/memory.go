@@ -16,7 +16,6 @@ import (
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
-	"syncagent/internal/statename"
 	"syncagent/sync/mirror"
 )
 
@@ -227,7 +226,7 @@ func (r *rendering) isHeld() bool {
 
 // MemoryFile returns the name for Options.Memory in a directory that the files of several templates share.
 func MemoryFile(dir, destination string) string {
-	return statename.Path(dir, destination, ".used")
+	return atomicfile.StatePath(dir, destination, ".used")
 }
 
 // save makes the file, if there is one, have the versions. Changes are those since the last call.

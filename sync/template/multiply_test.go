@@ -18,8 +18,7 @@ import (
 	"text/template"
 	"time"
 
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var functionCalls = flag.Int("calls", 3, "how often TestG10_NoFunctionMakesMuchOfLittle calls each function")
@@ -27,8 +26,8 @@ var functionCalls = flag.Int("calls", 3, "how often TestG10_NoFunctionMakesMuchO
 // Every function is called with arguments of some ten kilobytes that are made to multiply. It may allocate up to the limit of a text
 // that it knows in advance; a function that multiplies without a check takes several times as much.
 func TestG10_NoFunctionMakesMuchOfLittle(t *testing.T) {
-	testslow.Mark(t)
-	seed := testseed.For(t)
+	testkit.Slow(t)
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	const n = 24_000
 	var pool []any

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/private"
 	"syncagent/internal/shell"
 )
 
@@ -21,7 +20,7 @@ var ErrMode = errors.New("the file stays as it is")
 func (s *Source) checkMode(used *Used) error {
 	cause, chosen := used.privateCause(), fs.FileMode(s.o.Mode)
 	hasSecret := cause.Value != "" || cause.File != ""
-	if hasSecret && chosen != 0 && !private.Is(chosen) {
+	if hasSecret && chosen != 0 && !filemode.KeepsOthersOut(chosen) {
 		open := "put it again with --mode default"
 		if cause.Value == "" {
 			open = fmt.Sprintf("run `chmod a+r %s`", shell.Quote(cause.File))
@@ -34,7 +33,7 @@ func (s *Source) checkMode(used *Used) error {
 	}
 	// A strict umask makes any template private. But its text may also have a password, so its mode cannot be ignored.
 	file, err := os.Stat(s.o.Path)
-	isPublic := err == nil && file.Mode().IsRegular() && !private.Is(file.Mode())
+	isPublic := err == nil && file.Mode().IsRegular() && !filemode.KeepsOthersOut(file.Mode())
 	if !isPublic {
 		return nil
 	}
@@ -46,8 +45,8 @@ func (s *Source) checkMode(used *Used) error {
 		"to make the file private, set --file-mode 0600 (file_mode)", ErrMode, cause, s.o.Path, file.Mode().Perm(), open)
 }
 
-func (u *Used) privateCause() private.Cause {
-	cause := private.Cause{Value: u.privateValue, File: u.privateFile, Template: u.privateTemplate}
+func (u *Used) privateCause() filemode.PrivateCause {
+	cause := filemode.PrivateCause{Value: u.privateValue, File: u.privateFile, Template: u.privateTemplate}
 	for _, name := range slices.Sorted(maps.Keys(u.sources)) {
 		if filemode.Private(u.sources[name].Mode) {
 			cause.Template = name
@@ -58,7 +57,7 @@ func (u *Used) privateCause() private.Cause {
 }
 
 // PrivateCause says which inputs of the last text are private. Mirrors and commands name them when they narrow the mode of a file.
-func (s *Source) PrivateCause() private.Cause {
+func (s *Source) PrivateCause() filemode.PrivateCause {
 	used := &s.latest().Used
 	cause := used.privateCause()
 	cause.Value = cmp.Or(cause.Value, used.privateTemplate)

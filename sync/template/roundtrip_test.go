@@ -15,7 +15,7 @@ import (
 	"github.com/BurntSushi/toml"
 	"go.yaml.in/yaml/v3"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // Texts are made of these, which look like something else to a parser.
@@ -129,7 +129,7 @@ func readJSON(text []byte, to any) error {
 
 // What a parser reads and an encoder writes is the same document to a consumer, whatever follows it in the file.
 func TestDocumentsSurviveEachParserAndEncoder(t *testing.T) {
-	random := rand.New(rand.NewPCG(testseed.For(t), 0))
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	type pair struct {
 		set           Functions
 		parse, encode string
@@ -172,7 +172,7 @@ func TestDocumentsSurviveEachParserAndEncoder(t *testing.T) {
 }
 
 func TestShellReadsQuotedTextsBack(t *testing.T) {
-	g := generator{Rand: rand.New(rand.NewPCG(testseed.For(t), 0))}
+	g := generator{Rand: rand.New(rand.NewPCG(testkit.Seed(t), 0))}
 	var script, want strings.Builder
 	for range 300 {
 		text := g.text()

@@ -13,7 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // values is a store in memory: path -> text.
@@ -193,7 +193,7 @@ func laughs() string {
 
 // TestG10_TemplatesEnd holds that no template takes all time or memory.
 func TestG10_TemplatesEnd(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	store := values{"/big": strings.Repeat("a", 1<<20), "/small": strings.Repeat("a", 1<<14), "/deep": strings.Repeat("[", 1<<20), "/deeper": strings.Repeat("- ", 1<<19),
 		"/nested": strings.Repeat("[", 2000) + strings.Repeat("]", 2000),
 		"/wide":   strings.Repeat("[", 900) + strings.Repeat("1,", 50_000) + "1" + strings.Repeat("]", 900),

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
@@ -37,7 +37,7 @@ func (s narrowStore) List(prefix string, texts bool, fn func(Value) error) error
 }
 
 func TestCulpritsWithADeniedReadTakeTurnsUntilTheRightIsBack(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, reads := range map[string]string{
 		"list":     `{{ range ls (print "zone/" .Value) }}{{ .Value }}{{ end }}`,

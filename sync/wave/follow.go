@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/mesh"
 	"syncagent/internal/progress"
 )
 
@@ -44,7 +43,7 @@ type following struct {
 func (id ID) short() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
 // Follows reports whether the last Members were so many that Look makes use of News and passes.
-func (t *Turn) Follows() bool { return mesh.IsPartial(t.members) }
+func (t *Turn) Follows() bool { return progress.IsPartialMesh(t.members) }
 
 // Roll returns the hosts that took part when the first one took the change, by the first eight bytes of their IDs, in ascending order.
 // It is empty if that is not known yet. Nobody may change it.

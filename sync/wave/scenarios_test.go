@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func writes(count int, gap time.Duration, each, last effect) (w []release) {
@@ -82,7 +82,7 @@ func TestG14_Networks(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			if s.links > 0 {
-				testslow.Mark(t)
+				testkit.Slow(t)
 			}
 			var reached, times, questions, dials []int
 			never := 0

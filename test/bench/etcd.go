@@ -17,7 +17,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"syncagent/internal/testport"
+	"syncagent/internal/testkit"
 )
 
 // etcdFigures are etcd's, of the same machine and run, at the same work: puts of 100 bytes that are on disk when they
@@ -91,7 +91,7 @@ func (e *etcd) stop() error {
 // freePorts returns ports that stay free for the servers of this measurement.
 func freePorts(n int) (ports []int) {
 	for range n {
-		ports = append(ports, testport.For(&measured))
+		ports = append(ports, testkit.Port(&measured))
 	}
 	return ports
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -26,7 +26,7 @@ func TestChaos(t *testing.T) {
 	need(t)
 	s := *seed
 	if s == 0 {
-		s = testseed.For(t)
+		s = testkit.Seed(t)
 	}
 	t.Logf("go test ./test/chaos -v -rounds=%d -seed=%d", *rounds, s)
 	w := newWorld(t, rand.New(rand.NewPCG(s, 0)))

@@ -29,7 +29,7 @@ import (
 
 var (
 	rounds = flag.Int("rounds", 0, "of faults; 0: the test is left out")
-	seed   = flag.Uint64("seed", 0, "of the faults; 0: see package testseed")
+	seed   = flag.Uint64("seed", 0, "of the faults; 0: see testkit.Seed")
 	only   = flag.String("faults", "", "names of faults, by commas; empty: all in turn")
 	limit  = flag.Duration("within", 10*time.Second, "of the heal all agents have to be equal")
 )

@@ -17,7 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -39,7 +39,7 @@ type shared struct {
 
 func TestThreeHostsEditOneDirectoryAndLoseNothing(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	t.Logf("go test ./test/e2e -run ThreeHostsEdit -both=%s, seed %d", *bothTime, seed)
 	s := &shared{
 		t: t, r: rand.New(rand.NewPCG(seed, 0)), f: process.NewFleet(t, "a", "b", "c"),

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
 // The store cannot notice these conflicts: it has the other host's changes before the mirror publishes its own.
 func TestConflictsWhileTheMirrorIsOff(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	f := process.StartFleet(t, []string{"ann / rw", "bob / rw"}, "ann", "bob")
 	ann, bob := f.Hosts[0], f.Hosts[1]

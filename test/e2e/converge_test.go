@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -20,7 +20,7 @@ import (
 func TestG2_ConcurrentWritersConverge(t *testing.T) {
 	t.Parallel()
 	f := process.StartFleet(t, []string{process.Everything}, "a", "b", "c")
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	var g errgroup.Group
 	for i, h := range f.Hosts {
 		for w := range 3 {

@@ -29,7 +29,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -39,7 +39,7 @@ var protocols = []protocol.ID{"/syncagent/sync/1", "/syncagent/entry/1", "/synca
 type noise struct{ *rand.Rand }
 
 func newNoise(t *testing.T) noise {
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	return noise{rand.New(rand.NewPCG(seed, 0))}
 }
 

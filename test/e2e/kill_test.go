@@ -5,7 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"sync"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 	"testing"
 	"time"
@@ -30,7 +30,7 @@ func TestG1_Kill9DuringPuts(t *testing.T) {
 	const writers = 4
 	f := process.StartFleet(t, []string{process.Everything}, "a", "b", "c")
 	a := f.Hosts[0]
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var mu sync.Mutex
 	acked := map[string]string{}

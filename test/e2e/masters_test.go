@@ -17,8 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -27,7 +26,7 @@ var masterRounds = flag.Int("masters.rounds", 2, "rounds of TestModel_NoEditIsLo
 // Three users edit, remove and move files while their hosts are cut off, killed and restarted. After each round the hosts meet. The
 // model knows only what the users did and saw, and what the status tells them.
 func TestModel_NoEditIsLostUnnoticed(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	m := newMasters(t)
 	for m.round = range *masterRounds {
@@ -75,7 +74,7 @@ type masters struct {
 
 func newMasters(t *testing.T) *masters {
 	m := &masters{
-		t: t, random: rand.New(rand.NewPCG(testseed.For(t), 0)), fleet: process.NewFleet(t, "ann", "bob", "cat"),
+		t: t, random: rand.New(rand.NewPCG(testkit.Seed(t), 0)), fleet: process.NewFleet(t, "ann", "bob", "cat"),
 		owed: map[string]origin{}, contested: map[string]bool{}, reports: map[string]bool{},
 	}
 	for i, host := range m.fleet.Hosts {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -33,7 +33,7 @@ const renewal = `openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout
 
 // The setup of docs/coming-from.md: clients with common names store and pull a renewed certificate, whichever server is dead.
 func TestSetupOfReplds(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/agent/rollout"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -46,7 +46,7 @@ func (s *seen) has(text string) bool {
 func TestG13_KilledAndCutOffDuringRollouts(t *testing.T) {
 	t.Parallel()
 	rounds := sample(4, 30)
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	f := process.NewFleet(t, "a", "b", "c", "d")
 	driver, others := f.Hosts[0], f.Hosts[1:]

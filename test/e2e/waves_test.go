@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 	"testing"
 	"time"
@@ -17,7 +17,7 @@ import (
 func TestG14_KilledAndCutOffDuringWaves(t *testing.T) {
 	t.Parallel()
 	rounds := sample(4, 30)
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	f := process.NewFleet(t, "a", "b", "c", "d")
 	for _, h := range f.Hosts {

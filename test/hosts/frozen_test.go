@@ -3,12 +3,12 @@ package hosts
 import (
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestFrozenServices: the files of a stopped and of a masked service keep what the operator has written.
 func TestFrozenServices(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	const (
 		apply = "echo '# an unchanged text is not published' >>services.yaml; syncagent services apply services.yaml --wait all >out 2>&1"
 		// The apply comes last: when it returns, the follower has looked at every unit.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var mariaDB = app{
@@ -18,7 +18,7 @@ var mariaDB = app{
 
 // TestMariaDB: the database keeps running through three events in which nobody has put a bad value.
 func TestMariaDB(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	if !isDebian12() {
 		t.Skip("it needs the packages of Debian 12")
 	}

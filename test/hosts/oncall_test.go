@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // TestOnCall types the recipes for incidents on three hosts with a services file, waves and a key for deploys. What nginx answers decides.
 func TestOnCall(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	const (
 		services = `cat >services.yaml <<'END'
 "@hosts":

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 const (
@@ -47,7 +47,7 @@ systemd-run --unit client sh /root/client`
 
 // TestRestartLock types the page on the guide's fleet, and takes etcd through every cause of a restart while a client writes.
 func TestRestartLock(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	if !isDebian12() {
 		t.Skip("it needs the etcd and the openssl of Debian 12")
 	}

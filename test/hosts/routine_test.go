@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 const routinePage = "docs/routine.md"
@@ -46,7 +46,7 @@ func inText(r *reader, command string) string {
 
 // TestRoutine types the page on the guide's fleet, from the admin's machine, and ends with hosts that serve without syncagent.
 func TestRoutine(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	r := network(t, 6, 0)
 	r.each(onEach("web2 web3", hasShop), r.run)
 	readGuide(r)

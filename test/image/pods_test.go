@@ -14,7 +14,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/process"
 )
 
@@ -197,7 +197,7 @@ func TestPodWaitsForAdmission(t *testing.T) {
 // TestFirstNodeOfAFleet holds that a node with the file of a fleet is ready on its own, but only if the Service leads to no other.
 func TestFirstNodeOfAFleet(t *testing.T) {
 	needs(t, "nsenter", "curl", "setpriv")
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	laptop := process.NewHosts(t, "laptop")[0]
 	laptop.Must("init", "--fleet", filepath.Join(laptop.Dir, "fleet"), "--peer", "syncagent-nodes")

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"syncagent/internal/testport"
+	"syncagent/internal/testkit"
 )
 
 // Everything is the rule by which every host reads and writes everything.
@@ -91,14 +91,14 @@ func lastLine(out string) string {
 // loopback returns addresses that only this machine can reach.
 func loopback(t testing.TB) []string {
 	t.Helper()
-	port := testport.For(t)
+	port := testkit.Port(t)
 	return []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", port), fmt.Sprintf("/ip4/127.0.0.1/udp/%d/quic-v1", port)}
 }
 
 // FreeAddress returns HOST:PORT for a server on loopback.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	return fmt.Sprint("127.0.0.1:", testport.For(t))
+	return fmt.Sprint("127.0.0.1:", testkit.Port(t))
 }
 
 // StartWith runs all agents, puts these rules in force, and waits until all are connected.

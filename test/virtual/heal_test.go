@@ -14,13 +14,12 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/bubble"
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
 var (
-	seed      = flag.Uint64("seed", 0, "of the first schedule; 0: see package testseed")
+	seed      = flag.Uint64("seed", 0, "of the first schedule; 0: see testkit.Seed")
 	schedules = flag.Int("schedules", 3, "how many to run")
 	largest   = flag.Int("largest", 5, "most agents of a schedule, at least 3")
 )
@@ -35,11 +34,11 @@ func TestG11_PartitionsHeal(t *testing.T) {
 
 func runSchedules(t *testing.T, layout shape) {
 	if len(layout.hubs) > 0 {
-		testslow.Mark(t)
+		testkit.Slow(t)
 	}
 	first := *seed
 	if first == 0 {
-		first = testseed.For(t)
+		first = testkit.Seed(t)
 	}
 	var mu sync.Mutex
 	var heals []time.Duration

@@ -7,8 +7,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
@@ -60,9 +59,9 @@ func TestG11_InterruptedSyncCompletes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "late" {
-				testslow.Mark(t)
+				testkit.Slow(t)
 			}
-			seed := testseed.For(t)
+			seed := testkit.Seed(t)
 			bubble.Test(t, func(t *testing.T) {
 				f := newFleet(t, 2, 50*time.Millisecond, seed)
 				defer f.close()

@@ -20,7 +20,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/client/datastore"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var long = flag.Bool("long", false, "run all of go-datastore's suite, not a sample")
@@ -88,7 +88,7 @@ func all(t *testing.T, d ds.Datastore) []query.Entry {
 }
 
 func TestSuiteOfGoDatastore(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	c := network(t, "a")[0]
 	for _, path := range []string{"/app", "/apple/a", "/prefix/a"} { // none of them is a key
 		_, err := c.Put(t.Context(), path, []byte("foreign"))

@@ -30,8 +30,8 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/keyhint"
 	"syncagent/internal/pause"
+	"syncagent/internal/secret"
 	"syncagent/internal/stall"
 	"syncagent/internal/usertext"
 )
@@ -291,7 +291,7 @@ func tokenIn(file string) (string, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return bad(err, "make the file, or take the key out")
 		}
-		return bad(err, keyhint.Exposed(file))
+		return bad(err, secret.ExposedHint(file))
 	}
 	text, err := usertext.ReadFile(file, maxToken)
 	if err != nil && !errors.Is(err, usertext.ErrTooLong) {

@@ -21,7 +21,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/keyhint"
+	"syncagent/internal/secret"
 	"syncagent/internal/stall"
 )
 
@@ -87,7 +87,7 @@ func readTLS(c TLS) (*tlsFiles, error) {
 	if err := keys.CheckMode(c.Key); errors.Is(err, fs.ErrNotExist) {
 		return nil, bad("key", makePair, err)
 	} else if err != nil {
-		return nil, bad("key", keyhint.Exposed(c.Key), err)
+		return nil, bad("key", secret.ExposedHint(c.Key), err)
 	}
 	var err error
 	f.cert, err = keys.Pair(c.Cert, c.Key)

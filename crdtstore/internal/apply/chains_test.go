@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/schema/schematest"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var seeds = flag.Int("seeds", 50, "random histories of chains")
@@ -22,7 +22,7 @@ var seeds = flag.Int("seeds", 50, "random histories of chains")
 // TestRowsOfForks holds that the rows name the forks after every turn, that an upgrade finds the same, and that the heads which
 // others are told are the blocks that no other one follows.
 func TestRowsOfForks(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := range uint64(*seeds) {
 		rng := rand.New(rand.NewPCG(seed, 7))

@@ -7,7 +7,7 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // afterTenMinutes returns a world whose members have not answered for that long, except for the first ones.
@@ -23,7 +23,7 @@ func afterTenMinutes(members, live int, p proof) *world {
 }
 
 func TestDialsThatNeverSucceedBecomeRare(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, w := range map[string]*world{
 		"a shop":                    afterTenMinutes(40, 2, neverMet),
 		"a hub whose shops are off": afterTenMinutes(40, 0, metElsewhere),

@@ -13,7 +13,6 @@ import (
 	"syncagent/internal/logpipe"
 	"syncagent/internal/pause"
 	"syncagent/internal/printable"
-	"syncagent/internal/timerslack"
 )
 
 // BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger or reading a file. Afterwards the reader
@@ -25,7 +24,7 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 		return
 	}
 	pause.ShiftBeats()
-	timerslack.Widen()
+	children.WidenTimerSlack()
 	go memory.Tidy(ctx)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)

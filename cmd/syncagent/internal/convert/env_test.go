@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 func TestEnvWarnsOfWhatAShellReadsDifferently(t *testing.T) {
@@ -44,7 +44,7 @@ func TestEnvJoinsAdjacentQuotedParts(t *testing.T) {
 
 // The manual lets a shell expand a file with export -p.
 func TestEnvReadsWhatAShellAndTheExportWrite(t *testing.T) {
-	random := rand.New(rand.NewPCG(testseed.For(t), 0))
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	pieces := []string{"'", `"`, `\`, "$", "`", " ", "\n", "#", "; export B=c", "export ", "=", "a", "n", "{", "ä"}
 	var exported, want strings.Builder
 	w := ToEnv(&exported)

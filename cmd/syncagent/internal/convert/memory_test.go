@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func TestWholeInputsAreRefusedByTheirMemory(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	ballast := make([]byte, maxLive-48<<20) // it counts as in use, but its pages are never touched
 	fill := func(begin, item, end string) string {
 		return begin + strings.Repeat(item, (4<<20)/len(item)) + end

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 type zeros struct{}
@@ -16,7 +16,7 @@ func (zeros) Read(b []byte) (int, error) {
 }
 
 func TestPaddingOfAnArchiveHasAnEnd(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	ignore := func(*Value) error { return nil }
 	if err := Read(io.LimitReader(zeros{}, 20<<20), "tar", ignore); err != nil {
 		t.Errorf("an empty archive with padding: %v", err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // linkedDirs opens a directory with the file app.ini, and ten directories below loops that link to each other.
@@ -52,7 +52,7 @@ func TestWalkStaysWithinItsFilter(t *testing.T) {
 }
 
 func TestWalkOfDirectoriesThatLinkToEachOtherEnds(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	if err := linkedDirs(t).Names(func(*Value) error { return nil }); !errors.Is(err, ErrInput) {
 		t.Errorf("got %v, want a refusal", err)
 	}

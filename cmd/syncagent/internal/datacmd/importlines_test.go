@@ -10,7 +10,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // endless is a JSON line with a value of size bytes. While it is read, it measures how much the live heap has grown.
@@ -46,7 +46,7 @@ func (e *endless) Read(p []byte) (int, error) {
 
 // TestLongLineNeedsBoundedMemory imports values that no agent takes. They are refused or left out, and what follows is read.
 func TestLongLineNeedsBoundedMemory(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	const long = 17 << 20
 	for _, test := range []struct {
 		before      string

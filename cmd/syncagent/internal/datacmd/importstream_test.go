@@ -17,7 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // numbered returns so many names that begin with stem.
@@ -151,7 +151,7 @@ func TestKeptPipeIsReadAgain(t *testing.T) {
 }
 
 func TestPipeWithoutRoomIsStillRead(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Setenv("TMPDIR", "/nonexistent")
 	const size = maxInMemory + 1<<20
 	k := &keptPipe{from: io.LimitReader(repeated('a'), size)}

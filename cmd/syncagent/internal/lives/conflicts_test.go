@@ -10,7 +10,7 @@ import (
 
 	"syncagent/internal/bubble"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
@@ -21,7 +21,7 @@ type writers struct {
 }
 
 func withWriters(t *testing.T, test func(*writers)) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "both") // the name of a test is too long for a socket

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // A missing rule must not look like an empty deny list, or like a setting that has its default.
 func TestTemplateInTheAgentFailsOnWhatItMayNotRead(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct{ template, text string }{
 		"list":    {`deny:{{ range ls "vault/blocked" }} {{ .Value }}{{ end }}`, "deny:"},
 		"default": {`{{ keyOrDefault "vault/blocked/one" "none" }}`, "none"},

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
 func TestBootstrapHostFoundsOnlyANewNetwork(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	const day = 24 * time.Hour
 	for name, c := range map[string]struct {
 		age    time.Duration

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Tables of examples miss the pair of features that nobody thought of. So here a seed makes a fleet and its history, and a judge compares
@@ -39,11 +38,11 @@ var (
 )
 
 func TestGeneratedDeploys(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	first, seen := *firstSeed, tally{}
 	if first == 0 {
-		first = testseed.For(t)
+		first = testkit.Seed(t)
 	}
 	t.Cleanup(func() { t.Log(seen) })
 	for seed := first; seed < first+*seedCount; seed++ {
@@ -54,7 +53,7 @@ func TestGeneratedDeploys(t *testing.T) {
 // Each of these seeds has a rare meeting of features that one rule is for. A change to the generator's choices makes other fleets of
 // them: then take that rule out, and look for a new seed that fails.
 func TestG14_RareMeetingsOfGeneratedDeploys(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, seed := range map[string]uint64{
 		"a repaired host waits for the one that it has stopped":       993363,

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // expect fails unless a command has ended with this code, and has printed a match of the pattern on standard error.
@@ -20,7 +20,7 @@ func (r result) expect(t *testing.T, code int, pattern string) {
 }
 
 func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		sign := func(args ...string) result {

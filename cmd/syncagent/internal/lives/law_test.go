@@ -14,7 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // This file tests the law of exit code 0. On any host, a command or a call of the API has the effect that it would have with full rights,
@@ -74,7 +74,7 @@ const lawEditor = `edit() {
 }; edit`
 
 func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Setenv("VISUAL", lawEditor)
 	temp, err := os.MkdirTemp("", "") // for the texts of refused edits; the name of the test would be too long for the sockets there
 	must(t, err)

@@ -23,8 +23,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/p2p"
 	"syncagent/test/member"
 )
@@ -59,8 +58,8 @@ func TestMain(m *testing.M) {
 }
 
 func TestLives(t *testing.T) {
-	testslow.Mark(t)
-	first := testseed.For(t)
+	testkit.Slow(t)
+	first := testkit.Seed(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
 		for name, oneFile := range map[string]bool{"host by host": false, "from one file": true} {
 			t.Run(fmt.Sprint(seed, " ", name), func(t *testing.T) {

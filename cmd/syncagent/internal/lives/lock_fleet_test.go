@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // cluster is three hosts that run an application together, and ci, which writes its files. Commands take no virtual time, so a member
@@ -50,7 +50,7 @@ const (
 
 // withCluster runs a test on a cluster whose members have loaded the file "first".
 func withCluster(t *testing.T, form lockForm, test func(*cluster)) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := &cluster{fleet: slowFleet(t, 5, max(form.latency, time.Millisecond)).withCI(), form: form, services: map[*host]func(){}}

@@ -6,12 +6,12 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // An agent waits for ten minutes in one call.
 func TestWaitLastsLongerThanOneCall(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)

@@ -10,11 +10,11 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func TestWaitNamesTheFullNameOfAHost(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		for _, hosts := range []string{"all", "shop0"} {
@@ -25,7 +25,7 @@ func TestWaitNamesTheFullNameOfAHost(t *testing.T) {
 }
 
 func TestLeavingAGroupNamesTheFilesThatGo(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		sign := func(args ...string) result {
@@ -53,7 +53,7 @@ func TestLeavingAGroupNamesTheFilesThatGo(t *testing.T) {
 }
 
 func TestInterruptionSaysWhatGoesOn(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		interrupted := func(args ...string) result {

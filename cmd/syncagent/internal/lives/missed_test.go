@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, two of three shops are off during a rollout, and another change is stopped.
@@ -34,7 +34,7 @@ var appKeepers = map[string]string{
 
 // withApp runs a test for some of appKeepers. The shops have the values "first old legacy".
 func withApp(t *testing.T, kinds []string, test func(*sites)) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {

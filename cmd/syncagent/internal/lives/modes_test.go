@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 // The judge of this test knows only how the kernel treats a user who neither owns a file nor is in its group.
@@ -131,7 +131,7 @@ func (m *modeTrial) deliver(prefix string) (public map[string]bool) {
 
 func TestNoFileIsMoreOpenThanItsSource(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	withDeployers(t, "", func(d *deployers) {
 		m := &modeTrial{deployers: d, rand: rand.New(rand.NewPCG(seed, 0)), public: map[string]bool{}}
 		for n := range 24 {

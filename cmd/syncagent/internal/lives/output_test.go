@@ -11,7 +11,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // quoted is a value that shopMirror refuses, and that its command then prints.
@@ -79,7 +79,7 @@ func TestG7_OnlyTheCanaryGivesItsOutputInALargeFleet(t *testing.T) {
 
 // A value with a TTL is tried on top of a stopped change, and the journals of the waiting hosts record that it is held.
 func TestG16_OutputAboutAValueBesideAStoppedChangeStaysOnTheCanary(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], func(string) string { return sharingMirror })
@@ -93,7 +93,7 @@ func TestG7_OutputOfATemplateOutsideItsPrefixComesFromTheCanary(t *testing.T) {
 	const template = `templates:
   - {source: /templates/app, from_store: true, prefix: /app, destination: text/file, rollback: true, waves: [1, all], hold: 2s, share_output: true, on_change: '! grep -h bad "$SYNCAGENT_DIR/file"'}
 `
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)

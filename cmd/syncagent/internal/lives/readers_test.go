@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Mirrors and templates must treat a secret alike, wherever they run. So one host has a reader of every kind, all of the values below
@@ -67,7 +67,7 @@ var readers = []reader{
 const vaultTemplate = `{{ range ls "vault" }}{{ .Key }}={{ .Value }}` + "\n{{ end }}"
 
 func TestEveryReaderThroughTheLifeOfASecret(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, e := range secretEvents {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(e.name, ", restart ", restarts), func(t *testing.T) {

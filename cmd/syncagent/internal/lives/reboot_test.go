@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // In these tests, a shop has a service beside the mirror of its agent, and that agent restarts around a rollout.
@@ -28,7 +28,7 @@ func (h *host) startService() (stop func()) {
 
 // withService runs a test with the arguments of a rollout, and with a function that stops the service of the first shop.
 func withService(t *testing.T, test func(s *sites, rollOut []string, stopService func())) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)

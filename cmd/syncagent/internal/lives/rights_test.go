@@ -13,8 +13,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // An administrator loses data only by asking for it. The model knows what was deployed, and nothing of void versions or keep lines.
@@ -44,8 +43,8 @@ var chores = []chore{
 }
 
 func TestModel_ChangeOfRightsChangesNoData(t *testing.T) {
-	testslow.Mark(t)
-	first := testseed.For(t)
+	testkit.Slow(t)
+	first := testkit.Seed(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -184,7 +183,7 @@ func (c *company) startBeforeNetwork(h *host) {
 }
 
 func TestDroppedVersionStaysInFilesUntilItsAuthorIsDistrusted(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job, web := c.hire("job", "NAME /app rw"), c.hosts[1]
@@ -217,7 +216,7 @@ func TestDroppedVersionStaysInFilesUntilItsAuthorIsDistrusted(t *testing.T) {
 }
 
 func TestDroppedVersionStaysInFilesIfItsAuthorOnlyLosesItsName(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job := c.hire("job", "NAME /app rw")
@@ -233,7 +232,7 @@ func TestDroppedVersionStaysInFilesIfItsAuthorOnlyLosesItsName(t *testing.T) {
 }
 
 func TestDroppedVersionWithoutASuccessorLeavesAHostThatWasOff(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job, web, without := c.hire("job", "NAME /app rw"), c.hosts[1], c.last()
@@ -249,7 +248,7 @@ func TestDroppedVersionWithoutASuccessorLeavesAHostThatWasOff(t *testing.T) {
 
 // Other hosts may still have or run a version that the admin's host has compacted since the lockout.
 func TestLateDropVoidsCompactedVersions(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		other, job := c.hire("other", "NAME /jobs rw"), c.hire("job", "NAME /jobs rw")

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
@@ -59,7 +59,7 @@ func onEachShape(t *testing.T, mirrorSettings string, test func(*sites)) {
 
 // onEachShapeWith is onEachShape for any mirrors. Mirrors returns those of the shop with a name.
 func onEachShapeWith(t *testing.T, mirrors func(name string) string, test func(*sites)) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, sh := range shapes {
 		t.Run(sh.name, func(t *testing.T) {
 			t.Parallel()

@@ -11,7 +11,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
@@ -23,7 +23,7 @@ const idleTime = 3 * time.Minute
 // withFewLinks runs a test on a LAN with a bootstrap host and eleven others. Mirrors returns the mirrors of one of those.
 func withFewLinks(t *testing.T, mirrors func(name string) string, test func(*sites)) {
 	const others = 11
-	testslow.Mark(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "links") // the name of a test is too long for a socket

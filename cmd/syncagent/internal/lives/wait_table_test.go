@@ -12,7 +12,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/bubble"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
 
@@ -27,7 +27,7 @@ var (
 // TestImportWait compares the exit code of `import --wait` with what the stores, files and applications of the hosts have.
 // With -v it prints every cell.
 func TestImportWait(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for _, policy := range []string{"open", "narrow"} {
 		for _, trouble := range []string{"healthy", "refuses", "paused", "off"} {
 			t.Run(policy+"/"+trouble, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/private"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
@@ -36,7 +36,7 @@ func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, 
 	}
 	switch chosen := fs.FileMode(f.settings.FileMode); {
 	case f.settings.Mode == string(mirror.ModePush), env.Quiet: // cron would mail it at every run
-	case chosen != 0 && private.Is(chosen): // a choice
+	case chosen != 0 && filemode.KeepsOthersOut(chosen): // a choice
 	case f.dryRun || f.service != "": // any other run logs it
 		notices = append(notices, closedToAll(env, m.Mirror.Status()))
 	}
@@ -70,13 +70,13 @@ func closedToGroup(env *cli.Env, settings *config.MirrorConfig) modeNotice {
 
 func closedToAll(env *cli.Env, of mirror.Status) modeNotice {
 	return func(e *apiv1.Entry, stored fs.FileMode) bool {
-		if !private.Is(stored) {
+		if !filemode.KeepsOthersOut(stored) {
 			return false
 		}
 		file := filepath.Join(of.Dir, record.Relative(of.Prefix, e.GetPath()))
 		before, isPublic := publicMode(file)
 		if isPublic {
-			env.Note("%s", private.Change{Path: file, From: before, To: stored, Cause: private.Cause{Value: e.GetPath()}})
+			env.Note("%s", filemode.PrivateChange{Path: file, From: before, To: stored, Cause: filemode.PrivateCause{Value: e.GetPath()}})
 		}
 		return isPublic
 	}
@@ -88,21 +88,21 @@ func publicMode(file string) (fs.FileMode, bool) {
 	if err != nil {
 		return 0, false
 	}
-	return info.Mode().Perm(), info.Mode().IsRegular() && !private.Is(info.Mode())
+	return info.Mode().Perm(), info.Mode().IsRegular() && !filemode.KeepsOthersOut(info.Mode())
 }
 
 // noteClosedByTemplate says so if the last text of a source closes a file that everyone can read, and reports whether it has. Allowed is
 // the mode of that text.
 func noteClosedByTemplate(env *cli.Env, t *config.TemplateConfig, source *template.Source, allowed fs.FileMode) bool {
 	before, isPublic := publicMode(source.Path())
-	if !isPublic || t.FileMode != 0 || !private.Is(allowed) {
+	if !isPublic || t.FileMode != 0 || !filemode.KeepsOthersOut(allowed) {
 		return false
 	}
 	after := before & 0o700
 	if allowed&groupReads != 0 {
 		after = before & 0o770
 	}
-	env.Note("%s", private.Change{Path: source.Path(), From: before, To: after, Cause: source.PrivateCause(), Rendered: true})
+	env.Note("%s", filemode.PrivateChange{Path: source.Path(), From: before, To: after, Cause: source.PrivateCause(), Rendered: true})
 	return true
 }
 

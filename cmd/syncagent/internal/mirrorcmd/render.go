@@ -17,8 +17,8 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
+	"syncagent/internal/filemode"
 	"syncagent/internal/ioerr"
-	"syncagent/internal/private"
 	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
@@ -180,7 +180,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if err != nil {
 		return renderFailure(err, f)
 	}
-	if f.dryRun && !f.preview.Reveal && private.Is(fs.FileMode(mode)) {
+	if f.dryRun && !f.preview.Reveal && filemode.KeepsOthersOut(fs.FileMode(mode)) {
 		env.Warn("the text is private, because %s (--reveal shows it)", source.PrivateCause())
 		return nil
 	}
@@ -252,11 +252,11 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	}
 	if f.dryRun {
 		explained := noteClosedByTemplate(env, t, m.Template(), fs.FileMode(mode))
-		if !explained && !f.preview.Reveal && private.Is(fs.FileMode(mode)) {
+		if !explained && !f.preview.Reveal && filemode.KeepsOthersOut(fs.FileMode(mode)) {
 			env.Note("the text is private, because %s", m.Template().PrivateCause())
 		}
 		chosen := fs.FileMode(t.FileMode)
-		hidden := private.Is(fs.FileMode(mode)) || (chosen != 0 && private.Is(chosen))
+		hidden := filemode.KeepsOthersOut(fs.FileMode(mode)) || (chosen != 0 && filemode.KeepsOthersOut(chosen))
 		return previewRendering(env, file, text, hidden, f.preview.Reveal)
 	}
 	err = m.Once(ctx)

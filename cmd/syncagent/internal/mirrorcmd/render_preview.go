@@ -10,7 +10,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
-	"syncagent/internal/private"
+	"syncagent/internal/filemode"
 )
 
 // previewRendering prints how a text differs from a file. If either is private, the lines need reveal.
@@ -55,6 +55,6 @@ func sideOfFile(file string) (valuediff.Side, error) {
 		return valuediff.Side{}, err
 	}
 	side, err := valuediff.Read(io.LimitReader(f, valuediff.MaxText+1)) // no rendering is that long, so the rest cannot matter
-	side.Secret = private.Is(info.Mode())
+	side.Secret = filemode.KeepsOthersOut(info.Mode())
 	return side, err
 }

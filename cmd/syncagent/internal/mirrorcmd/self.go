@@ -17,7 +17,6 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/statename"
 )
 
 // nameAgain is how often a mirror or template with {self} asks for the name of its host.
@@ -47,7 +46,7 @@ func newHostName(ctx context.Context, c *client.Client, f *fileFlags) *hostName 
 
 // recallFor lets the service with this target start under its last name while the agent is away, if it has values that may expire meanwhile.
 func (n *hostName) recallFor(target string) *hostName {
-	file, ask := statename.Path(n.StateDir, target, ".self"), n.Name
+	file, ask := atomicfile.StatePath(n.StateDir, target, ".self"), n.Name
 	n.Name = func() (string, error) {
 		name, err := ask()
 		last, _ := os.ReadFile(file) // then there is no last name

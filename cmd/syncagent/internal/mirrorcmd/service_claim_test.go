@@ -12,7 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/lazyregexp"
 )
 
@@ -98,7 +98,7 @@ func TestServicePrintsTheFailureOfItsFirstCommand(t *testing.T) {
 }
 
 func TestServiceFailsIfItsFirstFilesAreRefused(t *testing.T) {
-	for why, fails := range map[string]bool{cause.Refused: true, cause.Drifted: false} {
+	for why, fails := range map[string]bool{alarmcode.CauseRefused: true, alarmcode.CauseDrifted: false} {
 		m := &apiv1.Mirror{State: "incomplete", Cause: why, Verdict: &apiv1.Verdict{Result: apiv1.Verdict_RESULT_PASSED}}
 		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, io.Discard), &unit.Service{}, m, nil, false)
 		if !ended || (err != nil) != fails {

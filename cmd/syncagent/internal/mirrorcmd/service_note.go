@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
@@ -99,7 +99,7 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 	switch {
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
 		return false, nil
-	case state != mirror.StateOK && (refused || m.GetCause() == cause.Refused): // the verdict is only about files in place
+	case state != mirror.StateOK && (refused || m.GetCause() == alarmcode.CauseRefused): // the verdict is only about files in place
 		noteOutput(env, m.GetLastOutput())
 		return true, commandFails("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 	case state != mirror.StateOK:

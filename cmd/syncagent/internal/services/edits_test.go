@@ -19,9 +19,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/testport"
-	"syncagent/internal/testseed"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 var edits = flag.Int("edits", 6, "how many edits TestRandomEditsAreAllOrNothing makes; every six have one of each kind")
@@ -134,13 +132,13 @@ func newFleet(t *testing.T) *fleet {
 	top, err := os.MkdirTemp("", "edits") // the name of the test would be too long for sockets
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(top) })
-	f := &fleet{t: t, rand: rand.New(rand.NewPCG(testseed.For(t), 0)), top: top, groups: []string{"@blue", "@blue"}}
+	f := &fleet{t: t, rand: rand.New(rand.NewPCG(testkit.Seed(t), 0)), top: top, groups: []string{"@blue", "@blue"}}
 	f.file = map[string][]service{"@blue": {{name: "first"}, {name: "second", prefix: 2, dir: 2, rollback: true}}, "@green": {{name: "first", prefix: 1}}}
 	admin, hosts, configs := newKey(t, top+"/admin.key"), map[string]record.PublicKey{}, map[string]config.Config{}
 	network := (&record.Genesis{Admins: []record.PublicKey{record.KeyOf(admin)}}).ID()
 	policy := fmt.Sprintf("syncagent-policy 1\nnetwork %s\nserial 1\nidentity spare %s\n", network, record.KeyOf(newKey(t, top+"/spare.key")))
 	policy += "group @blue spare\ngroup @green spare\n" // a group cannot be empty
-	first := testport.For(t)
+	first := testkit.Port(t)
 	for _, name := range []string{"a", "b"} {
 		must(t, os.MkdirAll(filepath.Join(top, name, "srv/1"), 0o700))
 		must(t, os.WriteFile(filepath.Join(top, name, "srv/1/common"), []byte("of another program\n"), 0o600))
@@ -373,7 +371,7 @@ func (f *fleet) move() {
 // After each `services apply`, every host is completely at the new definitions or completely at the old ones, and the exit code says
 // which. Hosts lose power between edits, and during their trials.
 func TestRandomEditsAreAllOrNothing(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	f.apply(f.file, false)
 	kinds := []string{"add", "remove", "rename", "prefix", "break", "move"}
@@ -403,7 +401,7 @@ func TestRandomEditsAreAllOrNothing(t *testing.T) {
 }
 
 func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	apply := func(templates string) string {
 		file := filepath.Join(f.top, "services.yaml")
@@ -435,7 +433,7 @@ func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
 }
 
 func TestRefusedFileIsTriedAgainAndRepairedByAnyCopy(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	apply := func(text string, wantCode int, want string) {
 		t.Helper()
@@ -456,7 +454,7 @@ func TestRefusedFileIsTriedAgainAndRepairedByAnyCopy(t *testing.T) {
 }
 
 func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	f.do("put", "/t/key", `{{ key "/app/conf" }}`)
 	f.do("put", "/t/list", `{{ range ls "/app" }}{{ .Value }}{{ end }}`)
@@ -491,7 +489,7 @@ func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
 }
 
 func TestFailedWaitNamesAMissingReadRule(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	for kind, entry := range map[string]string{
 		"mirror":   `mirrors: [{name: app, prefix: /p0, dir: 'SRV/app'}]`,
 		"template": `templates: [{name: app, source: /t/key, from_store: true, destination: 'SRV/app'}]`,

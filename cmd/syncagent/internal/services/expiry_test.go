@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // 0.9.0 made no flag of `strict_expiry: false`, which was its default. After an upgrade, the file in force has to give the service that flag.
 func TestUpgradeKeepsAnExplicitFalseAndRunsNoCommand(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	f.do("put", "/t/list", `{{ range ls "/p0" }}{{ .Key }} {{ end }}`, "--wait", "all")
 	file := filepath.Join(f.top, "services.yaml")

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/sync/mirror"
 )
 
@@ -159,7 +159,7 @@ func amend(s *mirror.Status) {
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
 		s.LastError = r.Refusal
 	}
-	if s.Cause == cause.Refused || s.Cause == cause.Stopped {
-		s.Cause = cause.Services
+	if s.Cause == alarmcode.CauseRefused || s.Cause == alarmcode.CauseStopped {
+		s.Cause = alarmcode.CauseServices
 	}
 }

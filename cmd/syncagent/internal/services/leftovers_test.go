@@ -9,12 +9,12 @@ import (
 	"syscall"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // Only the group may read /p0. What has a TTL goes with the host's membership, and the rest with a confirmation.
 func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	b := f.hosts[1]
 	editPolicy := func(from, to string) {

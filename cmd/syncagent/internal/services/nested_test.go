@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
 
 func TestSingleFilesOfAGroupLieInAMirroredDirectory(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	f := newFleet(t)
 	file := filepath.Join(f.top, "services.yaml")
 	define := func(name, prefix, below, more string) string {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 // cluster is a fleet whose hosts restart an application under a lock. The command of each edit notes when it takes that down and up.
@@ -72,7 +72,7 @@ func (c cluster) change(text string) {
 }
 
 func TestG17_ServicesFileTakesTheLock(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	c := cluster{newFleet(t)}
 	c.do("services", "apply", c.file("first", ""), "--wait", "all")
 

@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/mesh"
 	"syncagent/internal/printable"
+	"syncagent/internal/progress"
 )
 
 type statusOptions struct{ all bool }
@@ -108,7 +108,7 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 	add("policy", "%s", policy)
 	others := ""
 	if len(connected) > 0 && len(connected) < len(s.GetPeers()) {
-		others = "; `syncagent hosts` asks the rest " + mesh.Way(len(s.GetPeers()))
+		others = "; `syncagent hosts` asks the rest " + progress.WayToAsk(len(s.GetPeers()))
 	}
 	add("peers", "%d known, %d connected, %d of them with the same blocks%s", len(s.GetPeers()), len(connected), len(equal), others)
 	add("entries", "%s", entriesLine(s))

@@ -16,7 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
-	"syncagent/internal/testslow"
+	"syncagent/internal/testkit"
 )
 
 func TestManyPathsAreDeletedInTheOrderOfTheStore(t *testing.T) {
@@ -88,7 +88,7 @@ func (a *manyPathsAgent) add(counter *atomic.Int64, paths int) {
 
 // It measures the heap, so it is not parallel.
 func TestRemoveTreeKeepsNoPathsInMemory(t *testing.T) {
-	testslow.Mark(t)
+	testkit.Slow(t)
 	agent := &manyPathsAgent{count: 100_000} // 20 MB
 	env := cliOf(t, agent)
 	env.Timeout = time.Minute

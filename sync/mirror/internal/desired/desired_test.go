@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -43,7 +43,7 @@ func TestReservedAndForeignPathsAreIgnored(t *testing.T) {
 // path whose absence changed was called dirty.
 func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "a/b", "a/b/c", "a/c", "b", "b/a", "b/a/.syncagent", "c"}
 	for range 300 {

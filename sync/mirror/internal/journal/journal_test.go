@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -74,7 +74,7 @@ func clone(l *state) *state {
 
 func TestJournalKeepsTheLedgerOverReopeningAndRewriting(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	path := filepath.Join(t.TempDir(), "j")
 	j := openTestJournal(t, path)

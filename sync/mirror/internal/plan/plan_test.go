@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testseed"
+	"syncagent/internal/testkit"
 )
 
 func version(n int) record.Version {
@@ -110,7 +110,7 @@ func TestPlanOrdersRemovalsThatAreInTheWay(t *testing.T) {
 
 func TestChunksNeverSplitAWrite(t *testing.T) {
 	t.Parallel()
-	seed := testseed.For(t)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		var items []Item

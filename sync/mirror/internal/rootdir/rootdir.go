@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"syncagent/internal/cause"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -43,11 +43,11 @@ func CauseOf(err error) string {
 	case !ok:
 		return ""
 	case halt.Unbound:
-		return cause.Unbound
+		return alarmcode.CauseUnbound
 	case halt.Behind != "":
-		return cause.Link
+		return alarmcode.CauseLink
 	}
-	return cause.Replaced
+	return alarmcode.CauseReplaced
 }
 
 func (e *HaltError) Error() string { return fmt.Sprintf("mirror %s: halted: %s", e.Dir, e.Reason) }

@@ -35,7 +35,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/statename"
+	"syncagent/internal/atomicfile"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
@@ -55,7 +55,7 @@ const (
 
 // JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean.
 func JournalPath(stateDir, mirrored string) string {
-	return statename.Path(stateDir, mirrored, journalEnd)
+	return atomicfile.StatePath(stateDir, mirrored, journalEnd)
 }
 
 // FileOf returns the name of the one file that a journal of a directory is for; empty: it is for the whole directory. A name

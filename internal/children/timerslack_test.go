@@ -1,4 +1,4 @@
-package timerslack
+package children
 
 import (
 	"errors"
@@ -50,7 +50,7 @@ func wantInChild(t *testing.T, want time.Duration) {
 	var out strings.Builder
 	cmd := exec.Command("cat", "/proc/self/timerslack_ns")
 	cmd.Stdout = &out
-	if err := Original(cmd.Start); err != nil {
+	if err := withOriginalSlack(cmd.Start); err != nil {
 		t.Fatal(err)
 	}
 	if err := cmd.Wait(); err != nil {
@@ -64,8 +64,8 @@ func wantInChild(t *testing.T, want time.Duration) {
 
 func TestThreadsGetTheWideSlackAndChildrenDoNot(t *testing.T) {
 	begin(t, kernelDefault)
-	Widen()
-	Widen()
+	WidenTimerSlack()
+	WidenTimerSlack()
 	wantInChild(t, kernelDefault)
 	wantOnThreads(t, wide)
 }
@@ -73,7 +73,7 @@ func TestThreadsGetTheWideSlackAndChildrenDoNot(t *testing.T) {
 func TestSlackOfTheOperatorStays(t *testing.T) {
 	const chosen = 7 * time.Microsecond
 	begin(t, chosen)
-	Widen()
+	WidenTimerSlack()
 	wantInChild(t, chosen)
 	wantOnThreads(t, chosen)
 }
@@ -89,7 +89,7 @@ func TestNoRoomForSignalsLeavesTheSlackAlone(t *testing.T) {
 		if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Cur: room, Max: usual.Max}); err != nil {
 			t.Fatal(err)
 		}
-		Widen()
+		WidenTimerSlack()
 		if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &usual); err != nil {
 			t.Fatal(err)
 		}
@@ -99,8 +99,8 @@ func TestNoRoomForSignalsLeavesTheSlackAlone(t *testing.T) {
 
 func TestFailedStartLeavesTheThreadWide(t *testing.T) {
 	begin(t, kernelDefault)
-	Widen()
-	if err := Original(exec.Command("no-such-program").Start); !errors.Is(err, exec.ErrNotFound) {
+	WidenTimerSlack()
+	if err := withOriginalSlack(exec.Command("no-such-program").Start); !errors.Is(err, exec.ErrNotFound) {
 		t.Errorf("got %v, want the error of the start", err)
 	}
 	wantOnThreads(t, wide)

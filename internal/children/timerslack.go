@@ -1,10 +1,4 @@
-// Package timerslack lets the timers of a daemon end up to a millisecond late, and keeps that from its children.
-//
-// Go's monitor thread sleeps for 20 µs at a time while any goroutine runs or waits for the disk. With the kernel's default slack it
-// wakes some fifty times for each change of a file, and takes a fifth of the agent's processor time. Only a privileged process can
-// set the slack of that thread alone, so all threads get it. Waits for a disk, a socket or another thread are not timers, and end
-// as early as before.
-package timerslack
+package children
 
 import (
 	"runtime"
@@ -15,6 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The timers of a daemon may end up to a millisecond late. Its children do not inherit that.
+//
+// Go's monitor thread sleeps for 20 µs at a time while any goroutine runs or waits for the disk. With the kernel's default slack it
+// wakes some fifty times for each change of a file, and takes a fifth of the agent's processor time. Only a privileged process can
+// set the slack of that thread alone, so all threads get it. Waits for a disk, a socket or another thread are not timers, and end
+// as early as before.
+
 const (
 	kernelDefault = 50 * time.Microsecond
 	wide          = time.Millisecond
@@ -22,14 +23,14 @@ const (
 
 var widened atomic.Bool
 
-// Widen sets the slack of all threads of the process. Call it at the start: it waits for every thread, and later a thread may be
+// WidenTimerSlack sets the slack of all threads of the process. Call it at the start: it waits for every thread, and later a thread may be
 // stuck on a disk that does not answer.
 //
 // It does nothing if:
 //   - the operator has set a slack, for example with TimerSlackNSec of systemd;
 //   - the quota of pending signals is nearly used up;
 //   - the program uses cgo.
-func Widen() {
+func WidenTimerSlack() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	isDefault := err == nil && time.Duration(slack) == kernelDefault
 	if !isDefault || !canSignalAllThreads() {
@@ -39,8 +40,8 @@ func Widen() {
 	widened.Store(errno == 0)
 }
 
-// Original calls start on a thread with the slack from before Widen. A process inherits the slack of the thread that starts it.
-func Original(start func() error) error {
+// withOriginalSlack calls start on a thread with the slack from before Widen. A process inherits the slack of the thread that starts it.
+func withOriginalSlack(start func() error) error {
 	if !widened.Load() {
 		return start()
 	}

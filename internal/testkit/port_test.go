@@ -1,4 +1,4 @@
-package testport
+package testkit
 
 import (
 	"errors"
@@ -9,13 +9,13 @@ import (
 )
 
 func TestPortIsGivenOnce(t *testing.T) {
-	if _, err := reserve(For(t)); !errors.Is(err, syscall.EADDRINUSE) {
+	if _, err := reserve(Port(t)); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("it is reserved again: %v", err)
 	}
 }
 
 func TestProbeFindsUsersOfBothTransports(t *testing.T) {
-	byTCP, byUDP := fmt.Sprint("127.0.0.1:", For(t)), fmt.Sprint("127.0.0.1:", For(t))
+	byTCP, byUDP := fmt.Sprint("127.0.0.1:", Port(t)), fmt.Sprint("127.0.0.1:", Port(t))
 	tcp, err := net.Listen("tcp", byTCP)
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,4 @@
-// Package testport gives tests ports of 127.0.0.1 that stay theirs while nothing listens there: before a server starts, and while it
-// is down. Other tests listen on port 0.
-package testport
+package testkit
 
 import (
 	"errors"
@@ -20,8 +18,9 @@ var tried atomic.Int32
 
 func init() { tried.Store(rand.Int32N(count)) }
 
-// For returns a port that is free for TCP and UDP. Until the test ends no other one gets it, not even in another process.
-func For(t testing.TB) int {
+// Port returns a port of 127.0.0.1 for a server that starts later, or is down for a while. Other tests listen on port 0.
+// It is one that is free for TCP and UDP. Until the test ends no other one gets it, not even in another process.
+func Port(t testing.TB) int {
 	t.Helper()
 	var err error
 	for range count {

@@ -1,6 +1,4 @@
-// Package keyhint says how to repair the permissions of a key file. That is usually chmod, but a Kubernetes volume is read-only and
-// belongs to root, so its modes are set in the manifest.
-package keyhint
+package secret
 
 import (
 	"os"
@@ -9,27 +7,30 @@ import (
 	"syncagent/internal/shell"
 )
 
+// The hints to repair the permissions of a key file. That is usually chmod, but a Kubernetes volume is read-only and belongs to root,
+// so its modes are set in the manifest.
+
 const identityInVolume = "give this Kubernetes volume defaultMode: 0400 if the pod runs as root; a client without root needs defaultMode: 0440, " +
 	"an fsGroup, and --cert with a certificate from `syncagent cert client --key`: see docs/containers.md"
 
-// Exposed returns the hint for a TLS key or a token, which its group may read, but no other users.
-func Exposed(file string) string {
+// ExposedHint returns the hint for a TLS key or a token, which its group may read, but no other users.
+func ExposedHint(file string) string {
 	if inVolume(file) {
 		return "give this Kubernetes volume defaultMode: 0440, and the pod an fsGroup if it does not run as root"
 	}
 	return "chmod 600 " + shell.Quote(file)
 }
 
-// ExposedIdentity returns the hint for an identity key, which only its owner may read.
-func ExposedIdentity(file string) string {
+// ExposedIdentityHint returns the hint for an identity key, which only its owner may read.
+func ExposedIdentityHint(file string) string {
 	if inVolume(file) {
 		return identityInVolume
 	}
 	return "chmod 600 " + shell.Quote(file) + "; if someone may have read it, make a new identity"
 }
 
-// UnreadableIdentity returns the hint for an identity key that this user may not read.
-func UnreadableIdentity(file string) string {
+// UnreadableIdentityHint returns the hint for an identity key that this user may not read.
+func UnreadableIdentityHint(file string) string {
 	if inVolume(file) {
 		return identityInVolume
 	}

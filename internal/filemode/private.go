@@ -1,6 +1,4 @@
-// Package private says why a file that everyone could read becomes private, and how to open it again. Mirrors and commands use the same
-// words for that. It only computes.
-package private
+package filemode
 
 import (
 	"fmt"
@@ -9,18 +7,18 @@ import (
 	"syncagent/internal/shell"
 )
 
-// Is reports whether a mode keeps other users from reading a file.
-func Is(mode fs.FileMode) bool { return mode&0o004 == 0 }
+// KeepsOthersOut reports whether a mode keeps other users from reading a file.
+func KeepsOthersOut(mode fs.FileMode) bool { return mode&0o004 == 0 }
 
-// Cause names a private input of each kind that a file is made from. The zero value means that all are public.
-type Cause struct {
+// PrivateCause names a private input of each kind that a file is made from. The zero value means that all are public.
+type PrivateCause struct {
 	Value    string // a path of the store
 	File     string // of this host, which a template reads
 	Template string // a file of this host, or the path of a stored template
 }
 
 // String names the input that is most likely to be a secret.
-func (c Cause) String() string {
+func (c PrivateCause) String() string {
 	switch {
 	case c.Value != "":
 		return "the value " + c.Value + " is private"
@@ -32,20 +30,20 @@ func (c Cause) String() string {
 	return "one of its inputs was private"
 }
 
-// Change is the loss of other users' permission to read a file.
-type Change struct {
+// PrivateChange is the loss of other users' permission to read a file.
+type PrivateChange struct {
 	Path     string // of the file
 	From, To fs.FileMode
-	Cause    Cause
+	Cause    PrivateCause
 	Rendered bool // the file of a template keeps its mode when the cause is gone
 }
 
 // String returns the note for the operator.
-func (c Change) String() string {
+func (c PrivateChange) String() string {
 	return fmt.Sprintf("%s changes from mode %04o to %04o, so other users cannot read it: %s. %s", c.Path, c.From, c.To, c.Cause, c.remedy())
 }
 
-func (c Change) remedy() string {
+func (c PrivateChange) remedy() string {
 	reopen := fmt.Sprintf("`chmod %04o %s`", c.From, shell.Quote(c.Path))
 	const open = "If everyone may read that, run `chmod a+r %s`, and some seconds later %s"
 	switch {
@@ -61,8 +59,8 @@ func (c Change) remedy() string {
 	return "To open it again, run " + reopen
 }
 
-// Exposed returns the alarm about a published file whose value is public, although other users cannot enter its directory.
-func Exposed(file, dir string) string {
+// ExposedAlarm returns the alarm about a published file whose value is public, although other users cannot enter its directory.
+func ExposedAlarm(file, dir string) string {
 	return fmt.Sprintf("every user of other hosts may read some published files, first %s, which only a private directory protects here. "+
 		"To make their values private, run `chmod -R o-rwx %[2]s`; if they may be public, run `chmod o+x %[2]s`", file, shell.Quote(dir))
 }

@@ -1,4 +1,4 @@
-package timerslack
+package children
 
 import (
 	"runtime"

@@ -1,4 +1,4 @@
-package keyhint
+package secret
 
 import (
 	"os"
@@ -19,7 +19,7 @@ func TestOnlyVolumesGetAdviceForTheManifest(t *testing.T) {
 		t.TempDir() + "/id.key":   false,
 		"id.key":                  false,
 	} {
-		for _, hint := range []string{Exposed(file), ExposedIdentity(file), UnreadableIdentity(file)} {
+		for _, hint := range []string{ExposedHint(file), ExposedIdentityHint(file), UnreadableIdentityHint(file)} {
 			if strings.Contains(hint, "defaultMode") != want {
 				t.Errorf("%s: %s", file, hint)
 			}

@@ -1,8 +1,4 @@
-// Package testseed gives tests the seed of their random choices.
-//
-// The seed is fixed, so that a commit passes or fails by what it changed. SYNCAGENT_TEST_SEED=random draws new seeds, as `make chaos`
-// does; a number repeats the run that printed it.
-package testseed
+package testkit
 
 import (
 	"math/rand/v2"
@@ -13,8 +9,11 @@ import (
 
 const variable = "SYNCAGENT_TEST_SEED"
 
-// For returns the seed of a test, and logs how to get it again.
-func For(t testing.TB) uint64 {
+// Seed returns the seed of a test, and logs how to get it again.
+//
+// The seed is fixed, so that a commit passes or fails by what it changed. SYNCAGENT_TEST_SEED=random draws new seeds, as `make chaos`
+// does; a number repeats the run that printed it.
+func Seed(t testing.TB) uint64 {
 	t.Helper()
 	var seed uint64
 	switch text := os.Getenv(variable); text {
