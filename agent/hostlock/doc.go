@@ -31,7 +31,7 @@
 //	its check fails (...), so its command ...   clearance.failed in sync/mirror; Mirror.lockWait in agent/mirrors writes the line
 //	it waits for a restart lock                 decision.withLock and lockGate.pass in agent/mirrors
 //
-// The trial of a services file has no User. It sends its requests, and reports its wait, in takeLocks in cmd/syncagent/internal/services.
+// The trial of a services file has no User. It sends its requests, and reports its wait, in takeLocks in agent/services.
 //
 // # Mutexes
 //

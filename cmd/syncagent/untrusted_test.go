@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 const (
@@ -42,7 +43,7 @@ func serveEscapes(t *testing.T) func(stdout, stderr io.Writer, args ...string) {
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewKVHandler(agent))
 	mux.Handle(apiv1connect.NewAgentHandler(agent))
-	socket := clitest.Serve(t, mux)
+	socket := testkit.Serve(t, mux)
 	return func(stdout, stderr io.Writer, args ...string) {
 		program().Run(t.Context(), append(args, "--socket", socket), strings.NewReader(""), stdout, stderr)
 	}

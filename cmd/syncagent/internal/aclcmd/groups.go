@@ -10,8 +10,8 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // A member that leaves a group removes the services of that group at once, without waves. A host that is put out keeps them.
@@ -59,8 +59,8 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 	if len(departures) == 0 {
 		return nil, nil
 	}
-	published, unread := services.ReadOutlines(ctx, env)
-	copies, err := services.AskVersions(ctx, env)
+	published, unread := services.ReadOutlines(ctx, env.Services())
+	copies, err := services.AskVersions(ctx, env.Services())
 	if err == nil && len(copies) > 0 {
 		err = unread
 	}
@@ -84,7 +84,7 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 	}
 	for _, service := range slices.SortedFunc(maps.Keys(losers), byText) {
 		env.Warn("%s would leave %s and lose its %s", cli.Some(losers[service]), service.group, service.Outline)
-		service.WarnOfExpiring(ctx, env, service.group, losers[service])
+		service.WarnOfExpiring(ctx, env.Services(), service.group, losers[service])
 	}
 	if len(losers) > 0 {
 		env.Note("the files of such a service stay, except those that have values with a TTL")

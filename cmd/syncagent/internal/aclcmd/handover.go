@@ -11,9 +11,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/internal/record"
 )
 
@@ -87,7 +87,7 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	}
 	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
 	env.Note("make a new backup: earlier ones know only the earlier keys")
-	published, err := services.ReadOutlines(ctx, env)
+	published, err := services.ReadOutlines(ctx, env.Services())
 	if err != nil {
 		env.Warn("cannot tell whether there is a services file, which a new key must sign again: %v", err)
 	}

@@ -7,13 +7,13 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
+	"syncagent/internal/testkit"
 )
 
 func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {
 	k := newKeeping(t, 0, 0)
-	k.env.Socket = clitest.Serve(t, http.NotFoundHandler())
+	k.env.Socket = testkit.Serve(t, http.NotFoundHandler())
 	text := append(acl.InitialPolicy(record.NetworkID{1}, "a", record.PublicKey{9}), "test allow a /x read\n"...)
 	k.must(k.change.replace(text))
 	k.change.now.Signed = &acl.Signed{Text: text, File: k.change.next}
@@ -25,7 +25,7 @@ func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {
 
 func TestRevocationThatCannotKeepTheValuesNamesDrop(t *testing.T) {
 	k := newKeeping(t, 0, 0)
-	k.env.Socket = clitest.Serve(t, http.NotFoundHandler())
+	k.env.Socket = testkit.Serve(t, http.NotFoundHandler())
 	err := guardLoss(&k.env, lossOptions{revokes: "ci", keepAll: true})(t.Context(), &k.change)
 	if e := api.ErrorOf(err); e == nil || !strings.Contains(e.Message, "nothing is revoked") || !strings.Contains(e.Hint, "--drop") {
 		t.Errorf("got %v, want a refusal that names --drop", err)

@@ -10,7 +10,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/agent/systemd"
 	"syncagent/internal/shell"
 )
 

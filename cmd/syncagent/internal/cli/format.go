@@ -2,13 +2,12 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/printable"
 	"syncagent/internal/record"
 )
 
@@ -63,13 +62,5 @@ func ByteCount(n int64) string { return api.ByteCount(uint64(max(0, n))) }
 // OrDash returns s, or "-" for an empty cell of a table.
 func OrDash(s string) string { return cmp.Or(s, "-") }
 
-// maxNamed is how many paths or hosts one line of a message names.
-const maxNamed = 10
-
 // Some names the first of a list, and counts the rest.
-func Some(all []string) string {
-	if len(all) <= maxNamed {
-		return strings.Join(all, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNamed], ", "), len(all)-maxNamed)
-}
+func Some(all []string) string { return printable.Some(all) }

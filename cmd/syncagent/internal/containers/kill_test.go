@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/agent/config"
-	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/agent/services/unit"
 )
 
 const inside = "from inside the container"

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 
 	"syncagent/agent/config"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/stall"
 	"syncagent/sync/trigger"
 )

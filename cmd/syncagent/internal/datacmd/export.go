@@ -24,6 +24,7 @@ import (
 	"syncagent/internal/interrupt"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 )
 
@@ -180,7 +181,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	as := cmp.Or(o.format, exportFormat(dest))
 	var above map[string]bool
 	total := 0 // unknown
-	if o.format == "" && strings.HasSuffix(dest, ".env") && len(userfile.Existing(dest)) == 0 {
+	if o.format == "" && strings.HasSuffix(dest, ".env") && len(safepath.Existing(dest)) == 0 {
 		env.Warn("%s becomes a directory; for a file of variables, add --format env", dest)
 	}
 	if as != formatJSON && as != formatEnv {

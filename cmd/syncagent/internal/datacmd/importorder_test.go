@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
+	"syncagent/internal/testkit"
 )
 
 func TestImportWritesLargeFilesFirstAndListsThemByName(t *testing.T) {
@@ -22,7 +23,7 @@ func TestImportWritesLargeFilesFirstAndListsThemByName(t *testing.T) {
 	for flag, want := range map[string]string{"--verbose": "bac", "--dry-run": "abc"} {
 		_, kv := apiv1connect.NewKVHandler(clitest.NewAgent()) // it refuses large values, after it has read them
 		var out strings.Builder
-		run(t.Context(), []string{"--socket", clitest.Serve(t, kv), "import", dir, "/app", flag}, strings.NewReader(""), &out, &out)
+		run(t.Context(), []string{"--socket", testkit.Serve(t, kv), "import", dir, "/app", flag}, strings.NewReader(""), &out, &out)
 		got := ""
 		for _, put := range regexp.MustCompile(`(?m)put /app/(.)$`).FindAllStringSubmatch(out.String(), -1) {
 			got += put[1]

@@ -17,6 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
+	"syncagent/internal/testkit"
 )
 
 // importedWrites runs an import, and returns for each of its writes whether it says that it is complete.
@@ -25,7 +26,7 @@ func importedWrites(t *testing.T, source string, stdin io.Reader) (complete []bo
 	var got []bool
 	writes := []string{apiv1connect.KVBatchProcedure, apiv1connect.KVPutProcedure, apiv1connect.KVUploadProcedure}
 	_, kv := apiv1connect.NewKVHandler(clitest.NewAgent())
-	socket := clitest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	socket := testkit.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if slices.Contains(writes, r.URL.Path) {
 			mu.Lock()
 			got = append(got, r.Header.Get(api.CompleteHeader) == "true")

@@ -16,7 +16,7 @@ import (
 
 	"syncagent/agent/certs"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/safepath"
 )
 
 // CertServer returns the command `syncagent cert server`.
@@ -92,7 +92,7 @@ func replaceServer(authority *certs.Authority, old certs.Files, hosts []string, 
 // firstAuthority creates an authority if none is there or named.
 func firstAuthority(env *cli.Env, o certOptions) error {
 	files := o.files("ca")
-	if o.ca != "" || o.caKey != "" || len(userfile.Existing(files.Cert, files.Key)) > 0 {
+	if o.ca != "" || o.caKey != "" || len(safepath.Existing(files.Cert, files.Key)) > 0 {
 		return nil
 	}
 	if err := certs.CreateAuthority(files, authorityName, authorityLife); err != nil {

@@ -9,9 +9,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/safepath"
 )
 
 // ConfigPrepare returns the command `syncagent config prepare`.
@@ -33,7 +33,7 @@ func runConfigPrepare(_ context.Context, env *cli.Env, _ []string) error {
 		env.Warn("%v", err)
 		return nil
 	}
-	if cfg.Network == "" && len(cfg.Bootstrap) == 0 && len(userfile.Existing(cfg.IdentityFile())) == 0 {
+	if cfg.Network == "" && len(cfg.Bootstrap) == 0 && len(safepath.Existing(cfg.IdentityFile())) == 0 {
 		return api.Errorf(api.CodeNotFound, "%s names no network, so no agent starts", cfg.File).WithHint(hintNoNetwork)
 	}
 	made, err := cfg.MakeIdentity()

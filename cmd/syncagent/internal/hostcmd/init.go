@@ -14,9 +14,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 )
 
@@ -61,7 +61,7 @@ func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error
 	if err := initNetwork(ctx, env, o); err != nil || !o.services {
 		return err
 	}
-	return services.Enable(ctx, env, false)
+	return env.EnableServices(ctx, false)
 }
 
 func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
@@ -78,7 +78,7 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	if err != nil {
 		return cli.Usagef("--admin: %v", err)
 	}
-	kept := userfile.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
+	kept := safepath.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
 	identity, err := s.makeFiles()
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
 	noteIgnored(env, o, cfg)
 	env.Ignored("the network exists; `syncagent acl handover` changes its admin keys", "admin")
-	if len(userfile.Existing(cfg.IdentityFile())) == 0 && !cfg.SetsInvitation() {
+	if len(safepath.Existing(cfg.IdentityFile())) == 0 && !cfg.SetsInvitation() {
 		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}
 	n, err := ownNetwork(ctx, cfg)

@@ -20,9 +20,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 )
 
@@ -49,7 +49,7 @@ admit this host. With an invitation, nobody has to; it is a secret, so pass it a
 		RunE: cli.RunWith(env, runJoin, &o),
 	}
 	o.add(cmd)
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "with --services: "+services.WaitUsage)
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "with --services: "+cli.WaitForServicesUsage)
 	cmd.Flags().StringSliceVar(&o.peers, "peer", nil, "`ADDR` of an agent to connect to first: host:port or a multiaddress")
 	return cmd
 }
@@ -71,7 +71,7 @@ func runJoin(ctx context.Context, env *cli.Env, args []string, o joinOptions) er
 	if err := joinNetwork(env, args, o); err != nil || !o.services {
 		return err
 	}
-	return services.Enable(ctx, env, o.wait)
+	return env.EnableServices(ctx, o.wait)
 }
 
 func joinNetwork(env *cli.Env, args []string, o joinOptions) error {
@@ -231,7 +231,7 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 			return err
 		}
 		admission := "has to be admitted"
-		if t.invitation != nil || cfg.SetsInvitation() || len(userfile.Existing(cfg.InvitationFile())) > 0 {
+		if t.invitation != nil || cfg.SetsInvitation() || len(safepath.Existing(cfg.InvitationFile())) > 0 {
 			admission = "the invitation admits"
 		}
 		change("%s was missing: this host has a new identity, which %s", cfg.IdentityFile(), admission)

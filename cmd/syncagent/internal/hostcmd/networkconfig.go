@@ -19,6 +19,7 @@ import (
 	"syncagent/internal/ioerr"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
 )
 
 // FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that
@@ -92,7 +93,7 @@ type hostConfig struct{ *config.Config }
 func (cfg hostConfig) Path() string { return cfg.File }
 
 func (cfg hostConfig) hasFirstPolicy() bool {
-	return cfg.FirstPolicy != "" || len(userfile.Existing(cfg.PolicyFile())) > 0
+	return cfg.FirstPolicy != "" || len(safepath.Existing(cfg.PolicyFile())) > 0
 }
 
 func (cfg hostConfig) token() (*acl.Token, error) { return LoadToken(*cfg.Config) }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/internal/usertext"
 )
 

@@ -19,12 +19,13 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
+	"syncagent/agent/services"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
-	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 )
 
@@ -276,7 +277,7 @@ func (l layout) findLeftovers(cfg config.Config) (*leftovers, error) {
 			return nil, cli.ReadFailure("file", file, err)
 		}
 		r := &leftovers{file: file}
-		if len(userfile.Existing(store)) > 0 {
+		if len(safepath.Existing(store)) > 0 {
 			r.data = store
 		}
 		text, err := os.ReadFile(file)

@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
+	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
-	"syncagent/cmd/syncagent/internal/services"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/unit"
 )
 
 // This file runs the rows that need more of a host than its agent: signals, a process of their own, or systemd.

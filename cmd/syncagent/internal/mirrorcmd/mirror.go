@@ -15,8 +15,8 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
@@ -180,7 +180,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		env.Note("nothing that this host may read lies below %s, so %s has no files of it", s.Prefix, s.Dir)
 	}
 	if s := m.Status(); s.Files == 0 && len(f.settings.Include) == 0 {
-		unit.NoteNoValue(env, s.Prefix, s.Dir)
+		unit.NoteNoValue(env.Note, s.Prefix, s.Dir)
 	}
 	return nil
 }

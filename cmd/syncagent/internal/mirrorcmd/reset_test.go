@@ -13,7 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 // resettable is an agent with a halted mirror. It notes which resets were dry runs.
@@ -34,7 +34,7 @@ func TestResetMirror(t *testing.T) {
 		mux := http.NewServeMux()
 		mux.Handle(apiv1connect.NewMirrorsHandler(agent))
 		var stderr bytes.Buffer
-		env := &cli.Env{Socket: clitest.Serve(t, mux), Stderr: &stderr}
+		env := &cli.Env{Socket: testkit.Serve(t, mux), Stderr: &stderr}
 		err := runReset(t.Context(), env, []string{"m"}, resetOptions{dryRun: dryRun})
 		env.Agent().Close()
 		if err != nil || !slices.Equal(agent.dryRuns, want) || !strings.Contains(stderr.String(), "1 file is written in /d, 2 files are put below /m") {

@@ -11,10 +11,10 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/shell"
 )

@@ -11,9 +11,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 )

@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/safepath"
 )
 
 // makeService runs `syncagent mirror` while the agent is down.
@@ -22,7 +22,7 @@ func makeService(t *testing.T, name, args string) (installed bool, says string) 
 	var stderr strings.Builder
 	words := append([]string{"mirror", "--socket", unit.State + "/none", "--service", name}, strings.Fields(args)...)
 	mirrorProgram.Run(t.Context(), words, strings.NewReader(""), io.Discard, &stderr)
-	return len(userfile.Existing(unit.Files+"/mirror-"+name+".env")) > 0, stderr.String()
+	return len(safepath.Existing(unit.Files+"/mirror-"+name+".env")) > 0, stderr.String()
 }
 
 func TestServiceThatWouldHaltAnotherIsNotInstalled(t *testing.T) {

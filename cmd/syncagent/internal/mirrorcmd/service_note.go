@@ -10,8 +10,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
@@ -121,7 +121,7 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 		env.Note("%s runs, and %s is up to date", s.Unit(), s.To)
 	}
 	if state == mirror.StateOK && m.GetFiles() == 0 {
-		unit.NoteNoValue(env, s.From, s.To)
+		unit.NoteNoValue(env.Note, s.From, s.To)
 	}
 	return true, nil
 }

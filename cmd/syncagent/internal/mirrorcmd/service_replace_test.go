@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/agent/services/unit"
 )
 
 func TestReplacedServiceNamesWhatChanges(t *testing.T) {

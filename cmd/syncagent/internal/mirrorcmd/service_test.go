@@ -19,12 +19,13 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/safepath"
+	"syncagent/internal/testkit"
 	"syncagent/sync/template"
 )
 
@@ -102,7 +103,7 @@ type mirroringAgent struct {
 
 func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
 	r := &apiv1.StatusResponse{NotSynced: a.isNew}
-	if len(userfile.Existing(filepath.Join(unit.Files, "mirror-first.env"))) > 0 {
+	if len(safepath.Existing(filepath.Join(unit.Files, "mirror-first.env"))) > 0 {
 		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
 	}
 	return connect.NewResponse(r), nil
@@ -138,7 +139,7 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
 	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
-	socket := clitest.Serve(t, mux)
+	socket := testkit.Serve(t, mux)
 	for _, step := range []struct{ args, says string }{
 		{"/a DIR --service ..", "want a name"},
 		{"/a DIR --service .", "want a name"},
@@ -159,7 +160,7 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 		}
 	}
 	text, err := os.ReadFile(filepath.Join(unit.Files, "mirror-first.env"))
-	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(unit.Files, "mirror-second.env"))) > 0 {
+	if err != nil || !strings.Contains(string(text), "600") || len(safepath.Existing(filepath.Join(unit.Files, "mirror-second.env"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
 	}
 }
@@ -192,7 +193,7 @@ func TestServiceOnANewHostWarnsThatItWritesNothingYet(t *testing.T) {
 	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
 	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir, isNew: true}))
 	var stderr strings.Builder
-	args := []string{"mirror", "/a", dir, "--service", "first", "--quiet", "--socket", clitest.Serve(t, mux)}
+	args := []string{"mirror", "/a", dir, "--service", "first", "--quiet", "--socket", testkit.Serve(t, mux)}
 	mirrorProgram.Run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
 	if !strings.Contains(stderr.String(), "has not finished its first sync") {
 		t.Errorf("no warning: %s", &stderr)
@@ -222,7 +223,7 @@ func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
 		mux.Handle(apiv1connect.NewKVHandler(clitest.NewAgent()))
 		mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
 		env := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
-		env.Socket = clitest.Serve(t, mux)
+		env.Socket = testkit.Serve(t, mux)
 		mirrorProgram.Run(t.Context(), []string{"mirror", "/a", dir, "--once", "--state-dir", state, "--socket", env.Socket}, nil, io.Discard, io.Discard)
 		journals, _ := filepath.Glob(state + "/*.journal")
 		if len(journals) != 1 {
@@ -234,7 +235,7 @@ func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
 		if err := errors.Join(err, runServicesRemove(t.Context(), env, []string{"web"})); err != nil {
 			t.Fatal(err)
 		}
-		if left := userfile.Existing(own, other, journals[0]); !slices.Equal(left, []string{other, journals[0]}) {
+		if left := safepath.Existing(own, other, journals[0]); !slices.Equal(left, []string{other, journals[0]}) {
 			t.Errorf("left %s, want the journal and the generation of the other mirror", left)
 		}
 	}
@@ -249,7 +250,7 @@ func TestRemovedServiceLeavesNoFileWithATTLUnlessItPublishes(t *testing.T) {
 		mux.Handle(apiv1connect.NewKVHandler(agent))
 		mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
 		env := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
-		env.Socket = clitest.Serve(t, mux)
+		env.Socket = testkit.Serve(t, mux)
 		version := record.Version{HLC: 1}.String()
 		agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
 		agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Expires: timestamppb.New(time.Now().Add(time.Hour))})
@@ -258,7 +259,7 @@ func TestRemovedServiceLeavesNoFileWithATTLUnlessItPublishes(t *testing.T) {
 		if err := errors.Join(err, runServicesRemove(t.Context(), env, []string{"web"})); err != nil {
 			t.Fatal(err)
 		}
-		left := userfile.Existing(dir+"/lasting", dir+"/token")
+		left := safepath.Existing(dir+"/lasting", dir+"/token")
 		if !slices.Contains(left, dir+"/lasting") || slices.Contains(left, dir+"/token") != stays {
 			t.Errorf("mode %q: left %s", mode, left)
 		}
@@ -274,7 +275,7 @@ func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
 	mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
 	var stderr strings.Builder
 	env := cli.NewEnv(t.Context(), nil, io.Discard, &stderr)
-	env.Socket = clitest.Serve(t, mux)
+	env.Socket = testkit.Serve(t, mux)
 	version := record.Version{HLC: 1}.String()
 	agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
 	agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Mode: new(uint32(0o600)), Expires: timestamppb.New(time.Now().Add(time.Hour))})
@@ -287,7 +288,7 @@ func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	go func() {
-		for ctx.Err() == nil && (len(userfile.Existing(s.To)) == 0 || !template.RemembersTTL(state)) {
+		for ctx.Err() == nil && (len(safepath.Existing(s.To)) == 0 || !template.RemembersTTL(state)) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		stop()
@@ -297,7 +298,7 @@ func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
 	if err := runServicesRemove(t.Context(), env, []string{"web"}); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(stderr.String(), "any more: /a/token;") || len(userfile.Existing(s.To)) == 0 {
+	if !strings.Contains(stderr.String(), "any more: /a/token;") || len(safepath.Existing(s.To)) == 0 {
 		t.Errorf("the command says %q; the template has logged %q", &stderr, &log)
 	}
 }

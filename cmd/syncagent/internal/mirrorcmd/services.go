@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/unit"
 )
 
 // Services returns the command `syncagent services`.

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
 )
 
@@ -46,24 +46,24 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 	if s.OfGroup {
 		return errOfGroup(&s)
 	}
-	literal := selfpath.In(s.To) && len(userfile.Existing(s.To)) > 0
+	literal := selfpath.In(s.To) && len(safepath.Existing(s.To)) > 0
 	if selfpath.In(s.From, s.To) && !literal {
 		if self, err := askName(ctx, env.Agent()); err == nil { // without a name it has no files
 			s.From = selfpath.Expand(s.From, self)
 			s.To = selfpath.Expand(s.To, self)
 		}
 	}
-	existed := len(userfile.Existing(s.To)) > 0
-	removed, err := s.Remove(ctx, env)
+	existed := len(safepath.Existing(s.To)) > 0
+	removed, err := s.Remove(ctx, env.Warn)
 	switch {
 	case err != nil:
 		return err
 	case removed > 0:
 		env.Note("%s is removed, and so are its files with a TTL in %s: %d; other files stay", s.Unit(), s.To, removed)
-	case existed && len(userfile.Existing(s.To)) == 0:
+	case existed && len(safepath.Existing(s.To)) == 0:
 		env.Note("%s is removed, and so is the directory %s, which it had made and never filled", s.Unit(), s.To)
 	default:
 		env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
 	}
-	return unit.ReportEnd(ctx, env, s.Unit(), s.Reported()...)
+	return unit.ReportEnd(ctx, env.Agent(), s.Unit(), s.Reported()...)
 }

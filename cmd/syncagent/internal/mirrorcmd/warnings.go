@@ -10,10 +10,10 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/agent/lockadvice"
+	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 // statusOnly is what an agent answers a caller that may not see the policy.
@@ -32,7 +33,7 @@ func TestHostsOfARolloutHaveNamesWithoutThePolicy(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewAgentHandler(statusOnly{}))
 	mux.Handle(apiv1connect.NewPolicyHandler(statusOnly{}))
-	env := &cli.Env{Socket: clitest.Serve(t, mux)}
+	env := &cli.Env{Socket: testkit.Serve(t, mux)}
 	if names := hostNames(t.Context(), env, []string{"id2", "id3", "id1"}); !slices.Equal(names, []string{"web2", "id3", "web1"}) {
 		t.Error(names)
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
 )
 
@@ -75,7 +75,7 @@ type openedFile struct {
 
 // openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
 func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
-	f.versions, err = services.AskVersions(ctx, env) // before the text, so that a file published in between counts as a conflict
+	f.versions, err = services.AskVersions(ctx, env.Services()) // before the text, so that a file published in between counts as a conflict
 	if err != nil {
 		return f, err
 	}
@@ -123,7 +123,7 @@ func (f *openedFile) expectedBy(w *writer.Writer) delivery {
 
 // saveDraft publishes an edited file in place of the copies with these versions.
 func saveDraft(ctx context.Context, env *cli.Env, o applyOptions, d *editor.Draft, opened map[string]string) (sent delivery, err error) {
-	now, err := services.AskVersions(ctx, env)
+	now, err := services.AskVersions(ctx, env.Services())
 	if err != nil {
 		return sent, err
 	}

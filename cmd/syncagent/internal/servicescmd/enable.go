@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/config"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // Enable returns the command `syncagent services enable`.
@@ -22,7 +22,7 @@ From then on, anyone with an admin key can run commands as root here. Services m
 		Annotations: cli.Manual("services.md"),
 		RunE:        cli.RunWith(env, runEnable, &wait),
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, services.WaitUsage)
+	cmd.Flags().BoolVar(&wait, "wait", false, cli.WaitForServicesUsage)
 	return cmd
 }
 
@@ -30,7 +30,7 @@ func runEnable(ctx context.Context, env *cli.Env, _ []string, wait bool) error {
 	if err := services.CheckHost(config.Find(env.ConfigFile)); err != nil {
 		return err
 	}
-	return services.Enable(ctx, env, wait)
+	return env.EnableServices(ctx, wait)
 }
 
 // Disable returns the command `syncagent services disable`.
@@ -50,5 +50,5 @@ func runDisable(ctx context.Context, env *cli.Env, _ []string) error {
 	if err := services.CheckHost(config.Find(env.ConfigFile)); err != nil {
 		return err
 	}
-	return services.Disable(ctx, env)
+	return services.Disable(ctx, env.Services())
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 type followOptions struct{ check, make bool }
@@ -30,14 +30,19 @@ func Follow(env *cli.Env) *cobra.Command {
 func runFollow(ctx context.Context, env *cli.Env, _ []string, o followOptions) error {
 	switch {
 	case o.check:
-		return services.Check(ctx, env)
+		return services.Check(ctx, env.Services())
 	case o.make:
-		return services.Make(ctx, env)
+		return services.Make(ctx, env.Services())
 	}
 	env.BecomeDaemon(ctx)
 	log, _, err := agent.NewLogger(env.RawStderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
 	if err != nil {
 		return err
 	}
-	return services.Follow(ctx, env, log)
+	client, err := env.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return services.Follow(ctx, env.Services(), client, log)
 }

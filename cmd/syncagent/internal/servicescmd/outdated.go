@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/edition"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/internal/lazyregexp"
 )
 

@@ -3,7 +3,7 @@ package servicescmd
 import (
 	"testing"
 
-	"syncagent/cmd/syncagent/internal/services"
+	"syncagent/agent/services"
 )
 
 // Release 0.9.0 signs a copy with its line `# parent`.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // edit is what happens to the definitions of one group. Old is nil for an addition, next for a removal.
@@ -103,7 +103,7 @@ func (p *planner) say(how func(string, ...any), format string, args ...any) {
 func (p *planner) show(ctx context.Context, e edit) {
 	title := e.title()
 	if e.next != nil {
-		has := services.Survey(ctx, p.env, e.next, p.hosts)
+		has := services.Survey(ctx, p.env.Services(), e.next, p.hosts)
 		if title != "" {
 			p.say(p.env.Note, "%s: %s to %s, %s", title, e.next.From, e.next.To, countOf(has))
 		}
@@ -122,7 +122,7 @@ func (p *planner) showEnd(ctx context.Context, e edit) {
 		p.say(p.env.Note, "%s: another group keeps %s on all its hosts", e.title(), e.old.To)
 		return
 	}
-	had := services.Survey(ctx, p.env, e.old, losers)
+	had := services.Survey(ctx, p.env.Services(), e.old, losers)
 	if e.next == nil {
 		p.say(p.env.Note, "%s: %s to %s, %s", e.title(), e.old.From, e.old.To, countOf(had))
 	}

@@ -7,11 +7,11 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 )

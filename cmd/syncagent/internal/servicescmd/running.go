@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // runningFiles says which files the hosts run. After a refusal that is not the newest one, and a plan that began with the newest would

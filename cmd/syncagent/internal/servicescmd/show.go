@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // Show returns the command `syncagent services show`.
@@ -66,7 +66,7 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 		if _, seen := copies[g.Name]; seen {
 			continue
 		}
-		c, err := services.ReadCopy(ctx, env, g.Name, network.ID, network.Admins)
+		c, err := services.ReadCopy(ctx, env.Services(), g.Name, network.ID, network.Admins)
 		if err != nil {
 			return p, err
 		}

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 )
 
 // askReports returns the reports of the hosts that answer, by peer ID.

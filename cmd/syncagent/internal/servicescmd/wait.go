@@ -11,8 +11,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/shell"
 )

@@ -14,7 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 // pausable is an agent that notes which calls came.
@@ -39,7 +39,7 @@ func TestPauseAndResumePeers(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewAgentHandler(agent))
 	var stderr bytes.Buffer
-	env := &cli.Env{Socket: clitest.Serve(t, mux), Stderr: &stderr}
+	env := &cli.Env{Socket: testkit.Serve(t, mux), Stderr: &stderr}
 	defer env.Agent().Close()
 	if err := runPeersPause(t.Context(), env, nil); err != nil || !strings.Contains(stderr.String(), "`syncagent peers resume`") {
 		t.Errorf("pause: %v, %q", err, stderr.String())
@@ -64,7 +64,7 @@ func TestPeersExplainsAHostThatIsAway(t *testing.T) {
 		_, handler := apiv1connect.NewAgentHandler(withPeer{peer: peer})
 		var stderr bytes.Buffer
 		env := cli.NewEnv(t.Context(), nil, io.Discard, &stderr)
-		env.Socket = clitest.Serve(t, handler)
+		env.Socket = testkit.Serve(t, handler)
 		err := listConnections(t.Context(), env, false)
 		env.Agent().Close()
 		if err != nil || strings.Contains(stderr.String(), "`syncagent hosts`") != want {
@@ -86,7 +86,7 @@ func (shops) Hosts(context.Context, *connect.Request[apiv1.HostsRequest]) (*conn
 
 func TestPeerBehindARelayHasNoProblem(t *testing.T) {
 	_, handler := apiv1connect.NewFleetHandler(shops{})
-	env := &cli.Env{Socket: clitest.Serve(t, handler)}
+	env := &cli.Env{Socket: testkit.Serve(t, handler)}
 	defer env.Agent().Close()
 	open, closed := &apiv1.Peer{PeerId: "open", Error: "timeout"}, &apiv1.Peer{PeerId: "closed", Error: "timeout"}
 	markRelayed(t.Context(), env, []*apiv1.Peer{{PeerId: "hub", Connected: true}, open, closed})

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -138,14 +137,6 @@ func (f *File) Finish(err error) error {
 func IsRegular(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && info.Mode().IsRegular()
-}
-
-// Existing returns the files that exist.
-func Existing(files ...string) []string {
-	return slices.DeleteFunc(files, func(file string) bool {
-		_, err := os.Lstat(file)
-		return err != nil
-	})
 }
 
 // Umask returns the file mode creation mask of this process. The only way to read it is to set it, so it is read once.

@@ -13,8 +13,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
+	"syncagent/internal/testkit"
 )
 
 // oneDeleted is an agent on which /d/a was deleted.
@@ -41,7 +41,7 @@ func TestRestoreDeletedTakesOneList(t *testing.T) {
 	agent := &oneDeleted{}
 	_, handler := apiv1connect.NewKVHandler(agent)
 	var stdout, stderr strings.Builder
-	code := run(t.Context(), []string{"--socket", clitest.Serve(t, handler), "restore", "/d", "--deleted", "-n"}, strings.NewReader(""), &stdout, &stderr)
+	code := run(t.Context(), []string{"--socket", testkit.Serve(t, handler), "restore", "/d", "--deleted", "-n"}, strings.NewReader(""), &stdout, &stderr)
 	if code != cli.ExitOK || stdout.String() != "restore /d/a\n" || agent.histories.Load() != 0 {
 		t.Errorf("exit code %d after %d requests for history: %s%s", code, agent.histories.Load(), &stdout, &stderr)
 	}
@@ -59,7 +59,7 @@ func (oneRenewed) List(_ context.Context, _ *connect.Request[apiv1.ListRequest],
 func TestRestoreLeavesARenewedValueWithoutAQuestion(t *testing.T) {
 	_, handler := apiv1connect.NewKVHandler(oneRenewed{})
 	var out strings.Builder
-	code := run(t.Context(), []string{"--socket", clitest.Serve(t, handler), "restore", "/d", "--at", "10m"}, strings.NewReader(""), &out, &out)
+	code := run(t.Context(), []string{"--socket", testkit.Serve(t, handler), "restore", "/d", "--at", "10m"}, strings.NewReader(""), &out, &out)
 	if code != cli.ExitOK || !strings.Contains(out.String(), "/d/backend stays") {
 		t.Errorf("exit code %d: %s", code, &out)
 	}

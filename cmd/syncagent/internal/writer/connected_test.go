@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 // scriptedWaits gives one answer after the other.
@@ -43,7 +43,7 @@ func TestWaitForConnectedHostsOverSeveralWrites(t *testing.T) {
 		agent := scriptedWaits{answers: make(chan *apiv1.WaitResponse, 2)}
 		_, handler := apiv1connect.NewKVHandler(agent)
 		var stderr strings.Builder
-		w, err := New(t.Context(), &cli.Env{Socket: clitest.Serve(t, handler), Stderr: &stderr}, Options{Wait: "connected", Stage: "stored"})
+		w, err := New(t.Context(), &cli.Env{Socket: testkit.Serve(t, handler), Stderr: &stderr}, Options{Wait: "connected", Stage: "stored"})
 		if err != nil {
 			t.Fatal(err)
 		}

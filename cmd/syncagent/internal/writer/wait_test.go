@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 // An agent that does not answer whether others have a write changes nothing about its being stored: exit code 7.
@@ -48,7 +49,7 @@ func (fullFleet) Hosts(context.Context, *connect.Request[apiv1.HostsRequest]) (*
 func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
 	_, handler := apiv1connect.NewFleetHandler(fullFleet{})
 	var stderr strings.Builder
-	w, err := New(t.Context(), &cli.Env{Socket: clitest.Serve(t, handler), Stderr: &stderr}, Options{Wait: "all", Stage: "mirrored"})
+	w, err := New(t.Context(), &cli.Env{Socket: testkit.Serve(t, handler), Stderr: &stderr}, Options{Wait: "all", Stage: "mirrored"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func (failingKV) Wait(context.Context, *connect.Request[apiv1.WaitRequest]) (*co
 
 func TestFailedWaitSparesTheNamedHostThatHasConfirmedTheChanges(t *testing.T) {
 	_, handler := apiv1connect.NewKVHandler(failingKV{})
-	env := &cli.Env{Socket: clitest.Serve(t, handler), Format: "json"}
+	env := &cli.Env{Socket: testkit.Serve(t, handler), Format: "json"}
 	w := &Writer{env: env, agent: env.Agent(), wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_TRIGGERED, Hosts: []string{"1", "2"}}}
 	w.Expect("/db/a", "v-0")
 	defer w.unchanged.lines.Close()

@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/testkit"
 )
 
 const (
@@ -116,7 +117,7 @@ func TestWaitShowsItsProgressOnATerminal(t *testing.T) {
 	t.Parallel()
 	agent := &slowKV{seen: make(chan struct{})}
 	_, handler := apiv1connect.NewKVHandler(agent)
-	socket := clitest.Serve(t, handler)
+	socket := testkit.Serve(t, handler)
 	shown := clitest.OnWatchedTerminal(t, agent, func(terminal *os.File) {
 		env := &cli.Env{Socket: socket, RawStderr: terminal}
 		w := &Writer{env: env, agent: env.Agent()}

@@ -1,0 +1,74 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"syncagent/agent/services/unit"
+	"syncagent/internal/pause"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+const (
+	poll     = 100 * time.Millisecond
+	maxStart = 10 * time.Minute // until the changed services must have their verdicts
+)
+
+// Tests change these.
+var (
+	// Grace is how long a refusal may last: the check of one service may need the files of another one.
+	Grace     = 10 * time.Second
+	readTrial = mirror.StateDir.Trial
+)
+
+// failure says why a service does not work. Other hosts may see brief. Detail may name paths and repeat output.
+type failure struct{ brief, detail string }
+
+func (f *failure) Error() string { return strings.TrimSpace(f.brief + "\n" + f.detail) }
+
+// hidden returns a failure whose cause stays on this host.
+func hidden(brief string, cause error) *failure { return &failure{brief, cause.Error()} }
+
+// prove returns nil when all services have recorded a pass, and else the refusal of one of them. The refusal of an excused template does
+// not count: unlike a mirror, it cannot pass without a file.
+func prove(ctx context.Context, all []Definition, excused func(*Definition) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, maxStart)
+	defer cancel()
+	refusedSince := make([]time.Time, len(all))
+	for {
+		var open *Definition
+		for i := range all {
+			t, err := readTrial(stateOf(all[i].To))
+			if err != nil {
+				return culpritError{hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err), &all[i]}
+			}
+			refused := t.Verdict.Result == progress.ResultRefused
+			if refused && all[i].Kind == unit.Render && excused(&all[i]) {
+				continue
+			}
+			if !refused {
+				refusedSince[i] = time.Time{}
+			}
+			if refused && refusedSince[i].IsZero() {
+				refusedSince[i] = time.Now()
+			}
+			if refused && (t.Final || time.Since(refusedSince[i]) >= Grace) {
+				return culpritError{&failure{fmt.Sprintf("%s: %s", &all[i], t.Verdict.Why), t.Detail}, &all[i]}
+			}
+			if t.Verdict.Result != progress.ResultPassed {
+				open = &all[i]
+			}
+		}
+		if open == nil {
+			return nil
+		}
+		if !pause.For(ctx, poll) {
+			return culpritError{&failure{brief: fmt.Sprintf("%s has reached no verdict: `journalctl -u %s` there says why", open, open.Unit())}, open}
+		}
+	}
+}

@@ -1,0 +1,173 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/agent/config"
+	"syncagent/agent/services/unit"
+	"syncagent/internal/progress"
+	"syncagent/internal/record"
+	"syncagent/internal/safepath"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+// undo stops the services of a trial, brings back the files, and has the applications load them. All files are back before the first
+// command runs, since an application may read those of several services.
+func (h *host) undo(ctx context.Context, t *trial) error {
+	if err := removeUnits(ctx, slices.Concat(t.New, t.Old)); err != nil {
+		return err
+	}
+	var stale []string // destinations whose application may have loaded something else
+	var states []mirror.StateDir
+	for _, destination := range slices.Backward(t.Destinations) {
+		state := stateOf(destination)
+		tried, err := state.Trial()
+		if errors.Is(err, fs.ErrNotExist) { // the trial did not get that far
+			continue
+		}
+		states = append(states, state)
+		if err := h.keepEdits(keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+			return err
+		}
+		restored, failed := state.Restore()
+		if failed != nil {
+			return failed
+		}
+		for _, why := range restored.Left {
+			h.env.Log.Warn("%v", why)
+		}
+		if err != nil || needsReload(tried, restored) {
+			stale = append(stale, destination)
+		}
+	}
+	h.removeDirs(states)
+	for _, destination := range slices.Backward(stale) {
+		if err := h.reload(ctx, t, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeDirs removes the directories that a trial has made, and notes those that stay. An error must not keep the earlier services down.
+func (h *host) removeDirs(tried []mirror.StateDir) {
+	stay, err := mirror.RemoveTrialDirs(tried)
+	if err != nil {
+		h.env.Log.Warn("directories that the trial has made may stay: %v", err)
+	}
+	if len(stay) > 0 {
+		h.env.Log.Warn("%s", describeLeftDirs(stay))
+	}
+	h.Setback.Dirs = slices.Compact(slices.Sorted(slices.Values(append(stay, h.Setback.Dirs...))))
+}
+
+// withLeftDirs adds the directories that the trials of a file have left to its refusal. The file names them, so other hosts may see that.
+func (s *setback) withLeftDirs(refusal error) error {
+	left := safepath.Existing(slices.Clone(s.Dirs)...)
+	if len(left) == 0 {
+		return refusal
+	}
+	if f, ok := errors.AsType[*failure](refusal); ok {
+		f.brief += "; " + describeLeftDirs(left)
+		return refusal
+	}
+	return fmt.Errorf("%w; %s", refusal, describeLeftDirs(left))
+}
+
+func describeLeftDirs(dirs []string) string {
+	return "new directories stay, as a container or another program may use them (if none does, remove them): " + strings.Join(dirs, ", ")
+}
+
+// keepEdits saves what somebody has edited during the trial, unless both services would overwrite that anyway. Either may be nil. An edit
+// stays in place if the old service takes it for one of its own values.
+func (h *host) keepEdits(old, refused *Definition) error {
+	if !old.keepsEdits() && !refused.keepsEdits() {
+		return nil
+	}
+	inPlace := old.keepsEdits() && (refused == nil || refused.From == old.From)
+	aside, err := stateOf(cmp.Or(old, refused).To).KeepEdits(inPlace)
+	for _, name := range aside {
+		h.env.Log.Warn("a file was edited during the trial; the version that is not in place now is at %s", name)
+	}
+	return err
+}
+
+// needsReload reports whether files have come back, or a command may have run during the trial.
+func needsReload(tried mirror.SettingsTrial, restored mirror.Restored) bool {
+	commandsHadTheirTurn := tried.Verdict.Result != progress.ResultUnknown && tried.Verdict.Failure != progress.FailureCheck
+	return restored.Changed || commandsHadTheirTurn && (restored.Touched || tried.Load)
+}
+
+// reload runs the commands of a destination for its restored files. Either definition may be nil. Those of the refused one run once,
+// since they may be what has failed. Those of the old one are repeated by its service until they succeed.
+//
+// An old service with a restart lock runs them itself, so that it keeps the lock until its probe has passed. A frozen one cannot.
+func (h *host) reload(ctx context.Context, t *trial, old, refused *Definition) error {
+	if refused != nil && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
+		if err := refused.runCommands(ctx); err != nil {
+			h.env.Log.Warn("the command of the refused %s fails with the earlier files, too", refused)
+		}
+	}
+	if old == nil {
+		return ctx.Err()
+	}
+	runsHere := old.Lock() == "" || (findBy(t.Frozen, old.equal) != nil && h.mayRun(ctx, t, old))
+	if !runsHere || old.runCommands(ctx) != nil {
+		return cmp.Or(ctx.Err(), stateOf(old.To).Owe())
+	}
+	return ctx.Err()
+}
+
+const timeoutFlag = "command-timeout"
+
+// timeout returns the time that each command of the service may take.
+func (d *Definition) timeout() time.Duration {
+	var timeout config.Duration
+	_ = timeout.UnmarshalText([]byte(d.Flags[timeoutFlag])) // zero without the flag
+	return cmp.Or(time.Duration(timeout), trigger.DefaultTimeout)
+}
+
+// hasCommands reports whether the service may restart an application.
+func (d *Definition) hasCommands() bool {
+	return d.Flags["on-change"] != "" || d.Flags["triggers-dir"] != ""
+}
+
+func (d *Definition) hasCommandsOf(other *Definition) bool {
+	return d.Flags["on-change"] == other.Flags["on-change"] && d.Flags["triggers-dir"] == other.Flags["triggers-dir"]
+}
+
+// runCommands runs on_change and the triggers once. They are told that all below their paths has changed.
+func (d *Definition) runCommands(ctx context.Context) error {
+	o := trigger.Options{Prefix: d.From, Dir: rootOf(d.To)}
+	changed := d.From
+	if d.Kind == unit.Render {
+		o.Prefix, o.Dir, changed = filepath.Dir(d.To), filepath.Dir(d.To), d.To
+	}
+	if dir := d.Flags["triggers-dir"]; dir != "" {
+		o.Specs, _ = trigger.Load(dir) // the service reports the invalid ones
+	}
+	if command := d.Flags["on-change"]; command != "" {
+		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: d.timeout()})
+	}
+	runner := trigger.New(o)
+	for _, s := range o.Specs {
+		switch {
+		case record.Covers(s.Path, changed):
+			runner.Restore(s.Name, 0, []trigger.Change{{Path: changed}})
+		case record.Covers(changed, s.Path):
+			runner.Restore(s.Name, 0, []trigger.Change{{Path: s.Path}})
+		}
+	}
+	return runner.RunPending(ctx, nil)
+}
