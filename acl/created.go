@@ -13,12 +13,12 @@ var createdLine = lazyregexp.New(`(?m)^# network created (\S+)$\n?`)
 
 // SetCreated returns an unsigned text with the time at which its network was made.
 func SetCreated(text []byte, at time.Time) []byte {
-	return []byte("# network created " + at.UTC().Format(time.RFC3339) + "\n" + createdLine.ReplaceAllString(string(text), ""))
+	return []byte("# network created " + at.UTC().Format(time.RFC3339) + "\n" + createdLine().ReplaceAllString(string(text), ""))
 }
 
 // Created returns the time of SetCreated, or the zero time if the text has none.
 func Created(text []byte) time.Time {
-	line := createdLine.FindStringSubmatch(string(text))
+	line := createdLine().FindStringSubmatch(string(text))
 	if line == nil {
 		return time.Time{}
 	}

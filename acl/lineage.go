@@ -56,11 +56,11 @@ func (l *Lineage) read(line string) {
 	if !strings.HasPrefix(line, "# parent ") && !strings.HasPrefix(line, "# history ") {
 		return // most comments: not worth two regular expressions
 	}
-	if m := parentLine.FindStringSubmatch(line); m != nil {
+	if m := parentLine().FindStringSubmatch(line); m != nil {
 		l.ParentSerial, _ = strconv.ParseUint(m[1], 10, 64) // the expression has checked both
 		_, _ = hex.Decode(l.Parent[:], []byte(m[2]))
 	}
-	if m := historyLine.FindStringSubmatch(line); m != nil {
+	if m := historyLine().FindStringSubmatch(line); m != nil {
 		l.branch, l.history = "", map[string]uint64{}
 		for entry := range strings.FieldsSeq(m[1]) {
 			branch, serial, _ := strings.Cut(entry, ":")
@@ -209,5 +209,5 @@ func SetLineage(text []byte, l *Lineage) []byte {
 }
 
 func (d *document) removeLineage() {
-	d.lines = slices.DeleteFunc(d.lines, func(line string) bool { return parentLine.MatchString(line) || historyLine.MatchString(line) })
+	d.lines = slices.DeleteFunc(d.lines, func(line string) bool { return parentLine().MatchString(line) || historyLine().MatchString(line) })
 }

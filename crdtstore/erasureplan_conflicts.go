@@ -25,7 +25,7 @@ func (p *erasurePlanner) addConflictCopies(original string) error {
 	err := p.n.view.Scan(start, nil, false, func(k, value []byte) (bool, error) {
 		name := string(k[1:])
 		stem, sameExt := strings.CutSuffix(name, ext)
-		if !sameExt || !conflictEnd.MatchString(stem) || path.Dir(name) != path.Dir(original) {
+		if !sameExt || !conflictEnd().MatchString(stem) || path.Dir(name) != path.Dir(original) {
 			return true, nil
 		}
 		shown, err := schema.DecodeShown(value)

@@ -188,6 +188,6 @@ var (
 
 // subject returns the name of a file without its role: "www" for www-key.pem and www.crt, and "" for privkey.pem and fullchain.pem.
 func subject(name string) string {
-	words := word.FindAllString(strings.ToLower(name), -1)
+	words := word().FindAllString(strings.ToLower(name), -1)
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return slices.Contains(roles, w) }), " ")
 }

@@ -39,7 +39,7 @@ func kindOf(text []byte, whole int) (k kind) {
 	if whole == 0 && !bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) {
 		return ""
 	}
-	for _, match := range frame.FindAllSubmatch(text, -1) {
+	for _, match := range frame().FindAllSubmatch(text, -1) {
 		if string(match[1]) == "CERTIFICATE" {
 			return kindCertificate
 		}
@@ -51,7 +51,7 @@ func kindOf(text []byte, whole int) (k kind) {
 // intact reports whether a block is a certificate or key with all its bytes. It asks less than a parser, since servers take some
 // certificates that Go refuses.
 func intact(block *pem.Block) bool {
-	if !blockType.MatchString(block.Type) {
+	if !blockType().MatchString(block.Type) {
 		return false
 	}
 	if len(block.Headers) > 0 || block.Type == "OPENSSH PRIVATE KEY" { // encrypted, or no ASN.1
@@ -68,7 +68,7 @@ func damage(text []byte, whole int) string {
 	switch {
 	case bytes.Contains(text, []byte("----------BEGIN ")):
 		return "it is damaged: the line break between two blocks is missing"
-	case cutInFrame, len(frame.FindAllIndex(text, -1)) != 2*whole:
+	case cutInFrame, len(frame().FindAllIndex(text, -1)) != 2*whole:
 		return "it is damaged: a block is cut off, or has lost lines or line breaks"
 	}
 	return ""
@@ -84,7 +84,7 @@ func namedLikePEM(dir, name string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(word.FindAllString(strings.ToLower(name), -1), func(w string) bool { return slices.Contains(roles, w) })
+	return slices.ContainsFunc(word().FindAllString(strings.ToLower(name), -1), func(w string) bool { return slices.Contains(roles, w) })
 }
 
 // blank reports whether a value has nothing but white space, as echo makes of an unset variable.
@@ -103,7 +103,7 @@ func faultByName(name string, value []byte) string {
 		return ""
 	case blank(value) && name != "ca.crt":
 		return "it is empty"
-	case webPage.Match(value):
+	case webPage().Match(value):
 		return "it is a web page"
 	}
 	return ""

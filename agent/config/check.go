@@ -131,7 +131,7 @@ func (c *Config) Check() Faults {
 }
 
 func (c *Config) check(k *check) {
-	if c.Name != "" && !namePattern.MatchString(c.Name) {
+	if c.Name != "" && !namePattern().MatchString(c.Name) {
 		k.add("name", wantName, c.Name)
 	}
 	if c.DataDir == "" {

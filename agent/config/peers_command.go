@@ -21,7 +21,7 @@ func convertCommand(command, destination string, isCheck bool) string {
 	beside := `"$SYNCAGENT_DIR"/` + shell.Quote(".syncagent_check."+name) // no mirror publishes such a name
 	var out strings.Builder
 	copied, needsCopy := 0, false
-	for _, at := range fileOfConfd.FindAllStringSubmatchIndex(command, -1) {
+	for _, at := range fileOfConfd().FindAllStringSubmatchIndex(command, -1) {
 		out.WriteString(command[copied:at[0]])
 		copied = at[1]
 		word := shell.Quote(destination)

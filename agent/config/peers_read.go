@@ -168,7 +168,7 @@ func parseHCL(text []byte) (all block, err error) {
 		if !utf8.Valid(text) || yamltext.HalfCharacter(string(text)) >= 0 {
 			return nil, errors.New("it is not valid UTF-8")
 		}
-		text = []byte(jsonString.ReplaceAllStringFunc(string(text), withPlainEscapes))
+		text = []byte(jsonString().ReplaceAllStringFunc(string(text), withPlainEscapes))
 	}
 	defer func() {
 		if recover() != nil { // the library panics at an escape or a number that it cannot read

@@ -109,7 +109,7 @@ var (
 // yamlQuote quotes a string unless every reader takes it for the same plain word.
 func yamlQuote(s string) string {
 	_, noNumber := strconv.ParseFloat(s, 64)
-	if plainWord.MatchString(s) && noNumber != nil && !slices.Contains(yamlWords, strings.ToLower(s)) {
+	if plainWord().MatchString(s) && noNumber != nil && !slices.Contains(yamlWords, strings.ToLower(s)) {
 		return s
 	}
 	return strconv.Quote(s)

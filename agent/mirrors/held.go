@@ -71,7 +71,7 @@ func (s *services) takeHeld(list *apiv1.HeldFiles) error {
 	}
 	for _, m := range list.GetServices() {
 		one := heldService{Paths: m.GetPaths()}
-		if serviceName.MatchString(m.GetName()) {
+		if serviceName().MatchString(m.GetName()) {
 			one.Name = m.GetName()
 		}
 		if m.GetPrefix() != "" {

@@ -47,7 +47,7 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
 // challengeAnswer returns the answer to a challenge, empty if there is none. It may be on its way from the host that asked for the
 // certificate, so a few requests wait for theirs.
 func (s *Server) challengeAnswer(ctx context.Context, token string) (answer string) {
-	if !challengeToken.MatchString(token) {
+	if !challengeToken().MatchString(token) {
 		return ""
 	}
 	ctx, cancel := s.values.UntilStop(ctx)
@@ -61,7 +61,7 @@ func (s *Server) challengeAnswer(ctx context.Context, token string) (answer stri
 	// Its error only says that the answer came, or did not.
 	_ = s.service.Store.Watch(ctx, crdtstore.WatchOptions{Prefixes: []string{challengePath + token}, Values: true}, func(e crdtstore.Event) error {
 		text := strings.TrimSpace(string(e.Item.Value))
-		if thumbprint, ok := strings.CutPrefix(text, token+"."); ok && e.Item.Path == challengePath+token && keyThumbprint.MatchString(thumbprint) {
+		if thumbprint, ok := strings.CutPrefix(text, token+"."); ok && e.Item.Path == challengePath+token && keyThumbprint().MatchString(thumbprint) {
 			answer = text
 		}
 		if answer != "" || e.Type == crdtstore.EventSynced && !waits {

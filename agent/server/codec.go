@@ -47,7 +47,7 @@ var knownFault = lazyregexp.New(`unknown field "\w+"|invalid value for \w+ field
 
 // withoutValues says what is wrong with a JSON body and where. Callers print that, and the log has it.
 func withoutValues(err error) error {
-	said := knownFault.FindAllString(err.Error(), -1)
+	said := knownFault().FindAllString(err.Error(), -1)
 	if len(said) == 0 {
 		return errors.New("not the JSON that this call takes")
 	}

@@ -52,7 +52,7 @@ func alarmText(a *apiv1.Alarm) (text, detail string) {
 		kind := alarmcode.Of(a.GetCode())
 		return kind.Means, kind.Detail
 	}
-	text = preamble.ReplaceAllString(message, "")
+	text = preamble().ReplaceAllString(message, "")
 	if text != message {
 		detail = message
 	}

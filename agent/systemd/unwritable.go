@@ -97,7 +97,7 @@ func sandboxOf(shown string) sandbox {
 	}
 	word := func(key string) string { return strings.TrimSpace(properties[key]) }
 	paths := func(key, below string) (all []string) {
-		for _, item := range listedWord.FindAllString(properties[key], -1) {
+		for _, item := range listedWord().FindAllString(properties[key], -1) {
 			for path := range strings.SplitSeq(strings.Trim(item, `"`), ":") {
 				all = append(all, filepath.Join(below, strings.TrimLeft(path, "-+")))
 			}

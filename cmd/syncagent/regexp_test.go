@@ -8,11 +8,11 @@ import (
 
 // A mistyped expression panics at its first use, which may be on the path of a rare error.
 func TestEveryLazyExpressionCompiles(t *testing.T) {
-	all := lazyregexp.Declared()
+	all := lazyregexp.Declared
 	if len(all) == 0 {
 		t.Fatal("the program declares no expressions")
 	}
 	for _, expression := range all {
-		expression.MatchString("")
+		expression()
 	}
 }

@@ -31,4 +31,4 @@ func renameStrays(dir string) error {
 	return nil
 }
 
-func isRowFile(f os.DirEntry) bool { return !f.IsDir() && ownName.MatchString(f.Name()) }
+func isRowFile(f os.DirEntry) bool { return !f.IsDir() && ownName().MatchString(f.Name()) }

@@ -38,7 +38,7 @@ func Check(text string) error {
 		header      bool  // the outermost bracket names a table of TOML
 	)
 	for rest := text; rest != ""; {
-		match := word.FindStringSubmatch(rest)
+		match := word().FindStringSubmatch(rest)
 		w := match[0]
 		rest = rest[len(w):]
 		switch {

@@ -26,11 +26,13 @@ var forms = lazyregexp.New(
 var invitation = lazyregexp.New(`sat1[\w-]{60,}\+[\w-]+`)
 
 // HideInvitations returns a message without the invitations that it quotes.
-func HideInvitations(message string) string { return invitation.ReplaceAllString(message, "(secret)") }
+func HideInvitations(message string) string {
+	return invitation().ReplaceAllString(message, "(secret)")
+}
 
 // CheckFileName returns ErrNotAName if name looks like a key, and no file has that name.
 func CheckFileName(name string) error {
-	if !forms.MatchString(name) {
+	if !forms().MatchString(name) {
 		return nil
 	}
 	if _, err := os.Lstat(name); err == nil {

@@ -142,7 +142,7 @@ func CheckFile(dir, name string) error {
 	if strings.HasPrefix(name, "~") {
 		end, why = len(strings.SplitN(name, "/", 2)[0]), "write the whole path: ~ and variables are not replaced"
 	}
-	for _, at := range shellVariable.FindAllStringIndex(name, -1) {
+	for _, at := range shellVariable().FindAllStringIndex(name, -1) {
 		end, why = at[1], "write the whole path: ~ and variables are not replaced"
 	}
 	if n := len(name); n > 1 && name[0] == name[n-1] && strings.ContainsRune(`"'`, rune(name[0])) {
@@ -170,7 +170,7 @@ var wildcardDomain = lazyregexp.New(`(^|/)\*\.([\pL\pN_-]+\.)+[\pL\pN-]{2,}(/|$)
 // Pattern reports whether a path has a wildcard, as shells and other programs know it, and returns the directory above that.
 // Paths here are names, and cover everything below them.
 func Pattern(path string) (above string, found bool) {
-	plain := wildcardDomain.ReplaceAllStringFunc(path, func(name string) string { return strings.Replace(name, "*", "_", 1) })
+	plain := wildcardDomain().ReplaceAllStringFunc(path, func(name string) string { return strings.Replace(name, "*", "_", 1) })
 	i := strings.IndexAny(plain, "*?")
 	if i < 0 {
 		return "", false

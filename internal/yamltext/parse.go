@@ -217,5 +217,5 @@ func SyntaxError(err error, input []byte) error {
 	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "unmarshal errors:")), " ")
 	line := 0
 	_, _ = fmt.Sscanf(text, "line %d:", &line) // the parser does not name the first line
-	return &Error{Line: line, Detail: quoted.ReplaceAllString(text, "$1") + oddspace.Find(input).Near(max(line, 1))}
+	return &Error{Line: line, Detail: quoted().ReplaceAllString(text, "$1") + oddspace.Find(input).Near(max(line, 1))}
 }

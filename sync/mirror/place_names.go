@@ -16,7 +16,7 @@ var portableName = lazyregexp.New(`^[\w.-]{0,127}\w$`)
 
 // hasDoubtfulName reports whether the file system may refuse the name of a file. That must show before the rest of its write is live.
 func hasDoubtfulName(i plan.Item) bool {
-	return i.OnDisk.Kind == plan.Absent && !portableName.MatchString(layout.Name(i.Path))
+	return i.OnDisk.Kind == plan.Absent && !portableName().MatchString(layout.Name(i.Path))
 }
 
 // nameStaged gives some files their real names in the staging directory.

@@ -24,7 +24,7 @@ func (r *run) count(t *template.Template) {
 		"_enter": r.enter, "_leave": r.leave, "_returned": r.returned, "_shown": r.shown, "_ranged": r.ranged,
 		"_field": withField, "_number": r.numberLiteral, "nil": func() any { return null(nil) },
 	}).Funcs(r.guarded(template.FuncMap{"_toYAML": toYAMLBeforeLineEnd})).Funcs(r.twins)
-	hasTextMaps := r.t.Functions != Confd && makesTextMap.MatchString(r.t.Text)
+	hasTextMaps := r.t.Functions != Confd && makesTextMap().MatchString(r.t.Text)
 	for _, defined := range t.Templates() {
 		if defined.Tree == nil || r.counted[defined.Tree] {
 			continue
@@ -325,4 +325,4 @@ func intLiteral(n int) parse.Node {
 var added = lazyregexp.New(` \| _returned "\w+"|\(_field (?:\.|(.+?)) "\w+"\)|\(_number "([^"]*)"\)|_(toYAML)|` + optionalPrefix)
 
 // withoutAdded removes them from an error that quotes a part of the template.
-func withoutAdded(text string) string { return added.ReplaceAllString(text, "$1$2$3") }
+func withoutAdded(text string) string { return added().ReplaceAllString(text, "$1$2$3") }

@@ -56,7 +56,7 @@ func (r *run) checkSuffix(key string, isList bool) error {
 	if r.t.Functions == Confd || !strings.ContainsAny(key, "@?") { // the pattern would slow down templates with thousands of defaults
 		return nil
 	}
-	suffix := consulSuffix.Find([]byte(key))
+	suffix := consulSuffix().Find([]byte(key))
 	if len(suffix) == 0 {
 		return nil
 	}

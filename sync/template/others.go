@@ -49,7 +49,7 @@ func publicError(err error, prefix string) string {
 		}
 		return missing.Error()
 	}
-	if at := place.FindStringSubmatch(err.Error()); at != nil {
+	if at := place().FindStringSubmatch(err.Error()); at != nil {
 		return "the file is not up to date, because of line " + at[1] + " of its template: syncagent status there says why"
 	}
 	return ""

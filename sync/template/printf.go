@@ -36,7 +36,7 @@ func printf(format string, args ...any) (string, error) {
 		}
 		args[i] = printable(a, starred || strings.Contains(letters, "T"))
 	}
-	if (len(flags) > 3 && wide.MatchString(verbs)) || len(letters)*longest > 4*MaxText {
+	if (len(flags) > 3 && wide().MatchString(verbs)) || len(letters)*longest > 4*MaxText {
 		return "", errWide
 	}
 	text := fmt.Sprintf(format, args...)
@@ -105,7 +105,7 @@ var padded = lazyregexp.New(`%[-+# 0-9.\[\]*]*[0-9*]`)
 
 // widest returns at least the largest width or precision of a format whose numbers have up to three digits.
 func widest(format string) (width int) {
-	for at := padded.FindStringIndex(format); at != nil; at = padded.FindStringIndex(format) {
+	for at := padded().FindStringIndex(format); at != nil; at = padded().FindStringIndex(format) {
 		for number := range strings.FieldsFuncSeq(format[at[0]:at[1]], func(c rune) bool { return c != '*' && !unicode.IsDigit(c) }) {
 			n, err := strconv.Atoi(number)
 			if err != nil || n > 999 {

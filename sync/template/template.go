@@ -222,7 +222,7 @@ var undefined = lazyregexp.New(`function "(\w+)" not defined`)
 
 func (r *run) parseError(err error) error {
 	text := strings.TrimPrefix(err.Error(), "template: ")
-	name := undefined.FindStringSubmatch(text)
+	name := undefined().FindStringSubmatch(text)
 	if name == nil {
 		return errors.New(text)
 	}
@@ -261,8 +261,8 @@ func runError(name string, err error) error {
 		}
 	}
 	text := withoutAdded(strings.TrimPrefix(err.Error(), "template: "))
-	if showing.MatchString(text) {
-		return errors.New(showing.ReplaceAllString(text, ""))
+	if showing().MatchString(text) {
+		return errors.New(showing().ReplaceAllString(text, ""))
 	}
-	return errors.New(quoting.ReplaceAllString(text, "$1 this value"))
+	return errors.New(quoting().ReplaceAllString(text, "$1 this value"))
 }

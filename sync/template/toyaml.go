@@ -160,7 +160,7 @@ func misread(text string) bool {
 	isAddress := strings.Count(text, ".") > 1
 	if text != "" && strings.IndexByte("+-.0123456789", text[0]) >= 0 && !suspect && !isAddress {
 		_, notFloat := strconv.ParseFloat(text, 64)
-		suspect = notFloat != nil && otherType.MatchString(text)
+		suspect = notFloat != nil && otherType().MatchString(text)
 	}
 	if !suspect || !utf8.ValidString(text) { // other bytes become !!binary
 		return false

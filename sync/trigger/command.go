@@ -164,7 +164,7 @@ func (c Command) Texts(most int64) []string {
 		switch {
 		case strings.HasPrefix(text, "#!"):
 			all = append(all, command+"\n"+text)
-		case text != "" && (err == nil || interpreter.MatchString(before)):
+		case text != "" && (err == nil || interpreter().MatchString(before)):
 			all = append(all, text)
 		}
 		before = filepath.Base(word)

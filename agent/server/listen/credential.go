@@ -31,7 +31,7 @@ var refusal [maxCredential + 1]byte
 
 // serveCredential answers systemd. It reports whether the connection was from there.
 func (l *Listeners) serveCredential(c *conn) bool {
-	asked := fromSystemd.FindStringSubmatch(c.RemoteAddr().String())
+	asked := fromSystemd().FindStringSubmatch(c.RemoteAddr().String())
 	if asked == nil {
 		return false
 	}

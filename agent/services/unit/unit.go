@@ -87,7 +87,7 @@ var unitTypes = []string{".service", ".socket", ".device", ".mount", ".automount
 // CheckName refuses a name that cannot be both the instance of a unit and the name of its state directory. What begins the error.
 func CheckName(what, name string) error {
 	switch ending := path.Ext(name); {
-	case !validName.MatchString(name), name == ".", name == "..":
+	case !validName().MatchString(name), name == ".", name == "..":
 		return api.Errorf("usage", "%s %q: want a name of letters, digits, dots, - and _", what, name).WithHint("choose a name such as web or certs-1")
 	case slices.Contains(unitTypes, ending):
 		return api.Errorf("usage", "%s %q: systemd would read %s as the type of the unit", what, name, ending).WithHint("leave out %s", ending)
@@ -98,7 +98,7 @@ func CheckName(what, name string) error {
 // CheckVisible refuses a file that the service cannot see, or cannot write although it has to. The packaged units hide
 // nothing, but this host may have a drop-in, or its own copy of a unit.
 func (s *Service) CheckVisible(ctx context.Context, file string, writes bool) error {
-	if !Hidden.MatchString(file) {
+	if !Hidden().MatchString(file) {
 		return nil
 	}
 	setting := "ProtectHome"
@@ -125,16 +125,16 @@ func (s *Service) Text(flags []Variable) (string, error) {
 	}
 	names := arguments[s.Kind]
 	for _, v := range append([]Variable{{names[0], s.From}, {names[1], s.To}}, flags...) {
-		if refused.MatchString(v.Value) {
+		if refused().MatchString(v.Value) {
 			return "", api.Errorf("usage", "%s has a character that systemd does not take: %q", v.Name, v.Value)
 		}
-		fmt.Fprintf(&b, "%s=\"%s\"\n", v.Name, special.ReplaceAllString(v.Value, `\$0`))
+		fmt.Fprintf(&b, "%s=\"%s\"\n", v.Name, special().ReplaceAllString(v.Value, `\$0`))
 	}
 	return b.String(), nil
 }
 
 // Unescape returns the value that Text has put between quotation marks.
-func Unescape(text string) string { return escaped.ReplaceAllString(text, "$1") }
+func Unescape(text string) string { return escaped().ReplaceAllString(text, "$1") }
 
 // Read reads what a file says about its service.
 func Read(file string) (s Service, err error) {
@@ -153,10 +153,10 @@ func (s *Service) VariableOf(flag string) string {
 // Variables returns all variables in the text of a service's file, whether Text or a person has written them.
 func Variables(text string) map[string]string {
 	all := map[string]string{}
-	for _, line := range assignment.FindAllStringSubmatch(text, -1) {
+	for _, line := range assignment().FindAllStringSubmatch(text, -1) {
 		all[line[1]] = Unescape(line[2])
 	}
-	for _, line := range typed.FindAllStringSubmatch(assignment.ReplaceAllString(text, ""), -1) {
+	for _, line := range typed().FindAllStringSubmatch(assignment().ReplaceAllString(text, ""), -1) {
 		all[line[1]] = Unescape(line[2])
 	}
 	return all
@@ -166,7 +166,7 @@ func Variables(text string) map[string]string {
 func (s *Service) ReadFlags() (map[string]string, error) {
 	text, err := os.ReadFile(s.File())
 	flags := map[string]string{}
-	for _, line := range assignment.FindAllStringSubmatch(string(text), -1) {
+	for _, line := range assignment().FindAllStringSubmatch(string(text), -1) {
 		if name, isFlag := strings.CutPrefix(line[1], s.VariableOf("")); isFlag {
 			flags[strings.ReplaceAll(strings.ToLower(name), "_", "-")] = Unescape(line[2])
 		}

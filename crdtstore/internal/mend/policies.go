@@ -68,7 +68,7 @@ func (m *mender) policy(v disk.View) (*acl.Policy, error) {
 // signature tells where it does: at most a few bytes of its row stand between it and the last byte that no text has.
 func (m *mender) policiesIn(piece []byte) (found []*acl.Signed) {
 	const slack = 64
-	for _, end := range signatureLines.FindAllIndex(piece, -1) {
+	for _, end := range signatureLines().FindAllIndex(piece, -1) {
 		from := 1 + bytes.LastIndexFunc(piece[:end[0]], func(r rune) bool { return r < ' ' && r != '\n' && r != '\r' && r != '\t' })
 		for at := from; at < min(from+slack, end[0]); at++ {
 			p, err := acl.ParseSigned(piece[at:end[1]])

@@ -31,11 +31,11 @@ func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hos
 	if !seen && !strings.Contains(text, "12D3KooW") { // it may be the wrong file, which is not for the terminal
 		text = ""
 	}
-	for _, m := range markedKey.FindAllStringSubmatch(text, -1) {
+	for _, m := range markedKey().FindAllStringSubmatch(text, -1) {
 		fromIDNew[m[1]] = true
 	}
-	text = markedKey.ReplaceAllString(text, "$1") // the shell may have joined the lines, so this comment must not hide the next ones
-	words = strings.Fields(unquoted(comment.ReplaceAllString(text, "")))
+	text = markedKey().ReplaceAllString(text, "$1") // the shell may have joined the lines, so this comment must not hide the next ones
+	words = strings.Fields(unquoted(comment().ReplaceAllString(text, "")))
 	lines := strings.Split(" "+strings.Join(words, " "), " identity ")
 	for _, line := range lines[1:] { // what is before the first may be the command, if that was copied, too
 		id, err := acl.ParseIdentity("identity " + line)

@@ -26,7 +26,7 @@ func ParseAt(s string, now time.Time) (time.Time, error) {
 	if err != nil || t.After(now.Add(datedAhead)) {
 		t, err = ParseMoment("--at", s, now)
 	}
-	if err == nil && wholeSecond.MatchString(s) {
+	if err == nil && wholeSecond().MatchString(s) {
 		t = t.Add(endOfSecond)
 	}
 	return t, err

@@ -39,7 +39,7 @@ var painted = lazyregexp.New(paintMark + `\[[0-9]*m`)
 
 // width returns how many columns a cell takes on a terminal.
 func width(cell string) int {
-	return utf8.RuneCountInString(printable.Text(painted.ReplaceAllString(cell, "")))
+	return utf8.RuneCountInString(printable.Text(painted().ReplaceAllString(cell, "")))
 }
 
 // Table writes rows in aligned columns. An empty head prints none.
@@ -148,7 +148,7 @@ func Fit(text string, columns int) string {
 	}
 	const glue = "\xff" // no UTF-8 has it
 	columns = max(columns, minTextWidth)
-	text = backticked.ReplaceAllStringFunc(printable.Text(text), func(words string) string {
+	text = backticked().ReplaceAllStringFunc(printable.Text(text), func(words string) string {
 		if len(words) > columns-len("  ,") {
 			return words
 		}

@@ -108,7 +108,7 @@ var foreignVariable = lazyregexp.New(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)
 func (env *Env) unknownVariables() (unknown, known []string) {
 	for _, v := range os.Environ() {
 		name, value, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(name, "SYNCAGENT_") || value == "" || foreignVariable.MatchString(name) {
+		if !strings.HasPrefix(name, "SYNCAGENT_") || value == "" || foreignVariable().MatchString(name) {
 			continue
 		}
 		if known == nil {

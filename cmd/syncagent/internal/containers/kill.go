@@ -38,7 +38,7 @@ func inCommand(title string, args []string) []Warning {
 		texts = []string{line}
 	}
 	kills := func(text string) bool {
-		return killsWithSignal.MatchString(punctuation.ReplaceAllString(comment.ReplaceAllString(text, ""), " "))
+		return killsWithSignal().MatchString(punctuation().ReplaceAllString(comment().ReplaceAllString(text, ""), " "))
 	}
 	if !slices.ContainsFunc(texts, kills) {
 		return nil

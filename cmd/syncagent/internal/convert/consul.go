@@ -13,7 +13,7 @@ import (
 
 var jsonArray = lazyregexp.New(`^\[\s*(["{\]]|$)`) // and no section of an INI file
 
-func isConsul(s *start) bool { return jsonArray.Match(s.text) }
+func isConsul(s *start) bool { return jsonArray().Match(s.text) }
 
 // readConsul reads the arrays that consul kv export writes: objects with key, flags and base64 value. A key that ends in a slash
 // is a folder of Consul's user interface, and has no value.

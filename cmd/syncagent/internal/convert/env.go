@@ -37,11 +37,11 @@ func readEnv(p *pairs) error {
 			n, text = n+1, strings.TrimPrefix(text[len(line):], "\n")
 			continue
 		}
-		head := assignment.FindStringSubmatch(line)
+		head := assignment().FindStringSubmatch(line)
 		if head == nil {
 			return errorf("line %d: want NAME=VALUE", n)
 		}
-		if !isQuoted(line[len(head[0]):]) && severalWords.MatchString(line) {
+		if !isQuoted(line[len(head[0]):]) && severalWords().MatchString(line) {
 			return errorf("line %d: for a shell the value of %s ends before the end of the line; put it into quotation marks", n, head[1])
 		}
 		value, rest, err := envValue(head[3], text[len(head[0]):])
@@ -147,18 +147,18 @@ func shellDiffers(exported bool, blanks, written string) string {
 		if strings.Contains(written, "$[") {
 			return "may calculate what follows its $[" + asItIs
 		}
-		if exported && braces.MatchString(written) {
+		if exported && braces().MatchString(written) {
 			return "may expand its braces" + asItIs
 		}
 		return ""
 	}
 	parts, after := quotedParts(written)
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part[0] != '"' })
-	unprotected := escapedInQuotes.ReplaceAllString(strings.Join(parts, ""), " ")
+	unprotected := escapedInQuotes().ReplaceAllString(strings.Join(parts, ""), " ")
 	switch {
 	case strings.HasPrefix(after, "#"):
 		return "would add what follows the closing quotation mark"
-	case strings.Contains(unprotected, "`"), expansion.MatchString(unprotected), strings.Contains(unprotected, "$["):
+	case strings.Contains(unprotected, "`"), expansion().MatchString(unprotected), strings.Contains(unprotected, "$["):
 		return "would replace a command or variable in it" + asItIs
 	case strings.Contains(unprotected, `\n`):
 		return "would not make line breaks of its \\n"
@@ -191,7 +191,7 @@ func plainValue(value string) error {
 	switch {
 	case typeset:
 		return fmt.Errorf("has the character %U of a word processor or web page"+asItIs, r)
-	case remark.MatchString(value):
+	case remark().MatchString(value):
 		return errors.New("may end before the #; put it into quotation marks")
 	case strings.ContainsAny(value, "\\\"'`"):
 		return errors.New("has a quotation mark or backslash that some programs remove" + asItIs)
@@ -228,7 +228,7 @@ func unescape(value string) (string, error) {
 var expansion = lazyregexp.New(`(^|[^\\])\$[\w{($@*#?!-]`)
 
 func refers(value string) error {
-	if expansion.MatchString(value) {
+	if expansion().MatchString(value) {
 		return errors.New("may refer to a variable by its $" + asItIs + ", or else write the value out")
 	}
 	return nil

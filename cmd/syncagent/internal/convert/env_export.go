@@ -36,7 +36,7 @@ func (w envWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	}
 	variable := underscores.Replace(name)
 	switch {
-	case !variableName.MatchString(variable):
+	case !variableName().MatchString(variable):
 		return UnfitError("the name of a variable has only letters, digits and _, and begins with no digit")
 	case w.taken[variable] != "":
 		return UnfitError(fmt.Sprintf("%s is the variable of %s already", variable, w.taken[variable]))

@@ -98,7 +98,7 @@ var field = lazyregexp.New(`^"([A-Za-z]+)" : (.*?)\s*$`)
 // isFields reports whether a text begins as etcdctl writes it with -w fields.
 func isFields(head []byte) bool {
 	line, _, _ := bytes.Cut(head, []byte("\n"))
-	return field.Match(line)
+	return field().Match(line)
 }
 
 // fields reads what etcdctl get -w fields writes: a line for each field, with keys and values as strings of Go.
@@ -107,7 +107,7 @@ func (p *pairs) fields() error {
 	lines.Buffer(nil, 2*maxPair)
 	key, got, valued, ended := "", 0, false, false // Count is the last field of a response
 	for n := 1; lines.Scan(); n++ {
-		f := field.FindStringSubmatch(lines.Text())
+		f := field().FindStringSubmatch(lines.Text())
 		if f == nil && strings.TrimSpace(lines.Text()) != "" {
 			return errorf("line %d: want a field as etcdctl get -w fields writes it", n)
 		}

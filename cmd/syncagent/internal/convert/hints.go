@@ -3,6 +3,7 @@ package convert
 import (
 	"archive/tar"
 	"bytes"
+	"regexp"
 	"strings"
 
 	"syncagent/internal/lazyregexp"
@@ -60,7 +61,7 @@ func foreign(head []byte) error {
 
 // similarTexts are texts that somebody may take for an import, and the way to import them. The first that matches counts.
 var similarTexts = []struct {
-	is         *lazyregexp.Regexp
+	is         func() *regexp.Regexp
 	what, hint string
 }{
 	{lazyregexp.New(`(?m)^sops_mac=ENC\[|^[\w.-]+=ENC\[AES256_GCM,`), "it is encrypted by SOPS", sopsFor("env")},
@@ -91,9 +92,9 @@ func unknown(s *start) error {
 	if len(s.text) == 0 {
 		return errEmpty
 	}
-	text := s.text[len(comments.Find(s.text)):]
+	text := s.text[len(comments().Find(s.text)):]
 	for _, l := range similarTexts {
-		if l.is.Match(text) {
+		if l.is().Match(text) {
 			return errorf("%s", l.what).WithHint("%s", l.hint)
 		}
 	}

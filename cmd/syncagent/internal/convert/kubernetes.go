@@ -123,7 +123,7 @@ func isKubernetes(s *start) bool {
 	if s.has("apiVersion") {
 		return s.cut || s.has("kind")
 	}
-	return len(s.keys) == 0 && kubeVersion.Match(s.text) && (s.cut || kubeKind.Match(s.text))
+	return len(s.keys) == 0 && kubeVersion().Match(s.text) && (s.cut || kubeKind().Match(s.text))
 }
 
 // readKubernetes reads Secrets and ConfigMaps as kubectl writes them, in JSON or YAML. The keys of one object become names; those of

@@ -97,7 +97,7 @@ func (o *object) read(in *bufio.Reader) error {
 func (o *object) cut(begin int) {
 	const enough = 1 << 20
 	n := (len(o.text) - begin) &^ 3
-	if n < enough || !base64Key.Match(o.text[max(0, begin-64):begin]) || bytes.ContainsAny(o.text[begin:], "\\\r\n=") {
+	if n < enough || !base64Key().Match(o.text[max(0, begin-64):begin]) || bytes.ContainsAny(o.text[begin:], "\\\r\n=") {
 		return
 	}
 	piece := make([]byte, base64.StdEncoding.DecodedLen(n))

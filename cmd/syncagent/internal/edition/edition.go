@@ -30,7 +30,7 @@ func Has(signed []byte, serial, edition uint64) bool {
 }
 
 func read(text []byte) (number, serial uint64) {
-	m := comment.FindStringSubmatch(string(text))
+	m := comment().FindStringSubmatch(string(text))
 	if m != nil {
 		number, _ = strconv.ParseUint(m[1], 10, 64) // the expression has checked both
 		serial, _ = strconv.ParseUint(m[2], 10, 64)
@@ -39,7 +39,7 @@ func read(text []byte) (number, serial uint64) {
 }
 
 // Strip returns a text without the comment.
-func Strip(text []byte) []byte { return []byte(comment.ReplaceAllString(string(text), "")) }
+func Strip(text []byte) []byte { return []byte(comment().ReplaceAllString(string(text), "")) }
 
 // Set returns a text that ends with the comment, to be signed with this serial.
 func Set(text []byte, edition, serial uint64) []byte {

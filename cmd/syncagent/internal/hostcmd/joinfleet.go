@@ -29,7 +29,7 @@ func isConfiguration(file string) bool {
 		return false
 	}
 	text, err := cli.ReadFile("token", file, maxFleetFile)
-	return err == nil && networkLine.Match(text)
+	return err == nil && networkLine().Match(text)
 }
 
 // readFleetFile returns what a host needs of that file to join.

@@ -20,7 +20,7 @@ var oneLineBootstrap = lazyregexp.New(`(?m)^bootstrap:[ \t]+(\[.*\]|[^\s\[#>|])`
 func (s *setup) firstBootstrap(env *cli.Env, given []string) []string {
 	all := mergePeers(s.old.Bootstrap, given)
 	text, _ := os.ReadFile(s.file) // without a file there is no list to replace
-	if !oneLineBootstrap.Match(text) {
+	if !oneLineBootstrap().Match(text) {
 		return all
 	}
 	dropped := slices.DeleteFunc(all, func(a string) bool { return slices.Contains(given, a) })

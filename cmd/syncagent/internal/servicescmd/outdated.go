@@ -22,7 +22,7 @@ const maxComments = 128
 
 // copyOf returns a signed file as it is shown for editing. Release 0.9.0 signs such a line with the copy that has it.
 func copyOf(s *services.Signed) []byte {
-	return fmt.Appendf(nil, "%s# parent serial %d\n", parentLine.ReplaceAllString(string(s.Text), ""), s.Serial)
+	return fmt.Appendf(nil, "%s# parent serial %d\n", parentLine().ReplaceAllString(string(s.Text), ""), s.Serial)
 }
 
 // source is a text that somebody wrote, and what its comments say of where it comes from.
@@ -33,8 +33,8 @@ type source struct {
 }
 
 func sourceOf(text []byte) source {
-	s := source{text: edition.Strip([]byte(parentLine.ReplaceAllString(string(text), ""))), edition: edition.Of(text)}
-	m := parentLine.FindStringSubmatch(string(text))
+	s := source{text: edition.Strip([]byte(parentLine().ReplaceAllString(string(text), ""))), edition: edition.Of(text)}
+	m := parentLine().FindStringSubmatch(string(text))
 	if m != nil {
 		s.parent, _ = strconv.ParseUint(m[1], 10, 64) // the expression has checked it
 	}

@@ -49,7 +49,7 @@ func Create(name string, mode fs.FileMode) (*File, error) {
 		return nil, err // also for a link that the kernel does not let this user follow
 	case err == nil && info.IsDir():
 		return nil, syscall.EISDIR
-	case err == nil && (!info.Mode().IsRegular() || ownOutput.MatchString(name)):
+	case err == nil && (!info.Mode().IsRegular() || ownOutput().MatchString(name)):
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
 		return &File{f, ""}, err
 	}

@@ -100,7 +100,7 @@ func wholeVersion(ctx context.Context, env *cli.Env, path, text string) (string,
 	if err == nil {
 		return text, nil
 	}
-	if !beginsVersion.MatchString(text) {
+	if !beginsVersion().MatchString(text) {
 		return "", cli.Usagef("%v", err).WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
 	}
 	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1000})

@@ -193,4 +193,4 @@ var (
 )
 
 // callsSudo reports whether sudo is a word of a text, outside of comments.
-func callsSudo(text string) bool { return sudoWord.MatchString(comment.ReplaceAllString(text, "")) }
+func callsSudo(text string) bool { return sudoWord().MatchString(comment().ReplaceAllString(text, "")) }
