@@ -15,6 +15,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/keys"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/testkit"
 )
 
@@ -55,7 +56,7 @@ func (u unevenAgents) target(t *testing.T, a *testAgent, key ed25519.PrivateKey)
 	file := filepath.Join(t.TempDir(), "client.key")
 	text, err := keys.Encode(key)
 	if err == nil {
-		err = keys.CreateFile(file, text, 0o600)
+		err = atomicfile.Create(file, text, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)

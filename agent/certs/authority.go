@@ -21,6 +21,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
+	"syncagent/internal/atomicfile"
 )
 
 // Files are the two files of a certificate, both in PEM form.
@@ -148,7 +149,7 @@ func issue(files Files, t *x509.Certificate, a *Authority) error {
 }
 
 func createPEM(file, kind string, der []byte, mode fs.FileMode) error {
-	err := keys.CreateFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
+	err := atomicfile.Create(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 	if errors.Is(err, fs.ErrExist) {
 		return fileExists(file)
 	}

@@ -10,15 +10,15 @@ import (
 	"strconv"
 	"strings"
 
-	"syncagent/agent/keys"
 	"syncagent/configs"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/lazyregexp"
 )
 
 // Write writes the settings as Render gives them to a new file; an existing one is never replaced, then the error
 // wraps fs.ErrExist.
 func Write(file string, c Config) error {
-	if err := keys.CreateFile(file, c.Render(), c.FileMode()); err != nil {
+	if err := atomicfile.Create(file, c.Render(), c.FileMode()); err != nil {
 		return fmt.Errorf("create configuration: %w", err)
 	}
 	return nil

@@ -2,7 +2,6 @@
 package keys
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -12,8 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"syncagent/agent/api"
@@ -184,7 +181,7 @@ func Create(file string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := CreateFile(file, text, 0o600); err != nil {
+	if err := atomicfile.Create(file, text, 0o600); err != nil {
 		return nil, fmt.Errorf("create key file: %w", err)
 	}
 	return key, nil
@@ -198,26 +195,3 @@ func Encode(key ed25519.PrivateKey) ([]byte, error) {
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: Block, Bytes: der}), nil
 }
-
-// CreateFile writes a file that must not exist yet, whole or not at all and durably. The name is made by a hard link,
-// which unlike a rename fails when the name is taken.
-func CreateFile(file string, content []byte, mode fs.FileMode) (err error) {
-	dir := filepath.Dir(file)
-	temp, err := os.CreateTemp(dir, ".syncagent-new-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.Remove(temp.Name())) }()
-	_, err = temp.Write(content)
-	err = cmp.Or(err, temp.Chmod(mode), temp.Sync(), temp.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Link(temp.Name(), file); err != nil {
-		return err
-	}
-	return SyncDir(dir)
-}
-
-// SyncDir makes the names in a directory durable.
-func SyncDir(dir string) error { return atomicfile.SyncDir(dir) }

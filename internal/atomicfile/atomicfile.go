@@ -1,8 +1,9 @@
-// Package atomicfile names small state files, and writes them so that a crash or a power cut leaves the old content or the new one,
-// never a part. Its functions block until the disk has the data.
+// Package atomicfile writes files so that a crash or a power cut leaves the old content or the new one, never a part. It also names
+// small state files. Its functions block until the disk has the data.
 package atomicfile
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -18,6 +19,58 @@ func Write(name string, data []byte, mode fs.FileMode) error {
 // WriteIn is Write for a file in an open directory, which nobody can redirect meanwhile.
 func WriteIn(dir *os.Root, name string, data []byte, mode fs.FileMode) error {
 	return write(dir, name, data, mode)
+}
+
+// Create writes a file that must not exist yet. It gets exactly this mode, whatever the umask is.
+func Create(name string, data []byte, mode fs.FileMode) error {
+	f, err := Begin(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return f.finish(cmp.Or(err, f.Chmod(mode)), renameIfFree)
+}
+
+// renameIfFree makes the new name by a hard link, which unlike a rename fails if the name is taken.
+func renameIfFree(from, to string) error {
+	if err := os.Link(from, to); err != nil {
+		return err
+	}
+	return os.Remove(from)
+}
+
+// File has a temporary name until Finish gives it its real one.
+type File struct {
+	*os.File
+	in         place
+	temp, name string
+}
+
+// Begin starts a file with mode 0600 that will replace name. Its temporary name is random, so it suits directories of users.
+func Begin(name string) (*File, error) {
+	f, err := os.CreateTemp(filepath.Dir(name), ".syncagent-new-*")
+	if err != nil {
+		return nil, err
+	}
+	return &File{File: f, in: anywhere{}, temp: f.Name(), name: name}, nil
+}
+
+// Finish syncs and closes the file, and gives it its name. If err is not nil, it removes the file and returns err.
+func (f *File) Finish(err error) error { return f.finish(err, f.in.Rename) }
+
+func (f *File) finish(err error, rename func(from, to string) error) error {
+	if err == nil {
+		err = f.Sync()
+	}
+	err = cmp.Or(err, f.Close())
+	if err == nil {
+		err = rename(f.temp, f.name)
+	}
+	if err != nil {
+		_ = f.in.Remove(f.temp) // the first error says more
+		return err
+	}
+	return syncDir(f.in, filepath.Dir(f.name))
 }
 
 // place resolves the names of files.
@@ -42,19 +95,13 @@ func write(in place, name string, data []byte, mode fs.FileMode) error {
 	if err := in.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	f, err := in.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	opened, err := in.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
+	f := File{File: opened, in: in, temp: temp, name: name}
 	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = in.Rename(temp, name)
-	}
-	if err != nil {
-		return errors.Join(err, in.Remove(temp))
-	}
-	return syncDir(in, filepath.Dir(name))
+	return f.Finish(err)
 }
 
 // SyncDir makes the creation, renaming and removal of files in a directory durable.

@@ -1,6 +1,9 @@
 package atomicfile
 
 import (
+	"errors"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
@@ -51,6 +54,38 @@ func TestFailedWriteIsReportedAndLeavesNothing(t *testing.T) {
 	if err := Write(name, []byte("new"), 0o600); err == nil {
 		t.Error("a directory was replaced without an error")
 	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
+		t.Errorf("the directory has %v (%v), want only what was there", left, err)
+	}
+}
+
+func TestCreateKeepsAFileThatExists(t *testing.T) {
+	dir := t.TempDir()
+	name := filepath.Join(dir, "key")
+	must(t, Create(name, []byte("first"), 0o666))
+	if err := Create(name, []byte("second"), 0o600); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("the second file: %v", err)
+	}
+	wantFile(t, name, "first")
+	info, err := os.Stat(name)
+	must(t, err)
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || info.Mode() != 0o666 {
+		t.Errorf("the directory has %v (%v), and the file has mode %v", left, err, info.Mode())
+	}
+}
+
+func TestAbandonedFileReplacesNothing(t *testing.T) {
+	dir := t.TempDir()
+	name := filepath.Join(dir, "backup")
+	must(t, Write(name, []byte("whole"), 0o600))
+	f, err := Begin(name)
+	must(t, err)
+	_, err = f.WriteString("a part")
+	must(t, err)
+	if err := f.Finish(io.ErrUnexpectedEOF); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("Finish returned %v", err)
+	}
+	wantFile(t, name, "whole")
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("the directory has %v (%v), want only what was there", left, err)
 	}

@@ -19,8 +19,8 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
@@ -91,7 +91,7 @@ func initFleet(env *cli.Env, o initOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := keys.CreateFile(cfg.File, text, cfg.FileMode()); err != nil {
+	if err := atomicfile.Create(cfg.File, text, cfg.FileMode()); err != nil {
 		return cli.CreateFailure("configuration", cfg.File, err)
 	}
 	plan.report(env, &cfg, first.File)

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"syncagent/agent/keys"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/lazyregexp"
 )
@@ -35,7 +35,9 @@ func Write(name string, content []byte, mode fs.FileMode) error {
 // File is a file under a temporary name, until Finish gives it its real one.
 type File struct {
 	*os.File
-	name string // empty: what is written to is no regular file, and stays where it is
+	// Both are unset for a device or pipe, which is written in place.
+	name    string
+	pending *atomicfile.File
 }
 
 // ownOutput names the files that this process has open, such as /dev/stdout. They may be regular.
@@ -51,10 +53,10 @@ func Create(name string, mode fs.FileMode) (*File, error) {
 		return nil, syscall.EISDIR
 	case err == nil && (!info.Mode().IsRegular() || ownOutput().MatchString(name)):
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
-		return &File{f, ""}, err
+		return &File{File: f}, err
 	}
 	name = linked(name)
-	f, err := os.CreateTemp(filepath.Dir(name), ".syncagent-new-*")
+	f, err := atomicfile.Begin(name)
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +66,9 @@ func Create(name string, mode fs.FileMode) (*File, error) {
 	}
 	err = errors.Join(err, f.Chmod(mode))
 	if err != nil {
-		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
+		return nil, f.Finish(err)
 	}
-	return &File{f, name}, nil
+	return &File{File: f.File, name: name, pending: f}, nil
 }
 
 // linked returns the file that a link leads to, which need not exist.
@@ -119,18 +121,7 @@ func (f *File) Finish(err error) error {
 	if f.name == "" {
 		return errors.Join(err, f.Close())
 	}
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(f.File.Name(), f.name)
-	}
-	if err != nil {
-		_ = os.Remove(f.File.Name()) // it is incomplete
-		return err
-	}
-	return keys.SyncDir(filepath.Dir(f.name))
+	return f.pending.Finish(err)
 }
 
 // IsRegular reports whether there is a regular file of that name.
