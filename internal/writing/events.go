@@ -1,12 +1,12 @@
 package writing
 
 import (
-	"bytes"
-	"encoding/binary"
 	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"syncagent/internal/inotify"
 )
 
 // process has the only inotify instance of this package: a user may have no more than 128 of them.
@@ -71,12 +71,8 @@ func (e *events) read() {
 		if err != nil || n <= 0 {
 			return
 		}
-		for rest := buffer[:n]; len(rest) >= unix.SizeofInotifyEvent; {
-			dir, mask := int32(binary.NativeEndian.Uint32(rest)), binary.NativeEndian.Uint32(rest[4:])
-			end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(rest[12:]))
-			name := bytes.TrimRight(rest[unix.SizeofInotifyEvent:end], "\x00")
-			e.note(entry{int(dir), string(name)}, mask)
-			rest = rest[end:]
+		for event := range inotify.Events(buffer[:n]) {
+			e.note(entry{event.Watch, event.Name}, event.Mask)
 		}
 	}
 }

@@ -43,7 +43,7 @@ type Changes struct {
 // Watch collects the paths that change below a directory. Safe for concurrent use.
 type Watch struct {
 	o       Options
-	inotify *inotify      // nil: there is none
+	inotify *watches      // nil: there is none
 	wake    chan struct{} // receives some time after a change
 	run     sync.WaitGroup
 
@@ -90,7 +90,7 @@ func Start(o Options) *Watch {
 		}
 	}
 	var err error
-	w.inotify, err = newInotify(o.Publishes)
+	w.inotify, err = newWatches(o.Publishes)
 	if err != nil {
 		w.missed(err)
 	} else {

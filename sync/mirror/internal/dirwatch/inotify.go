@@ -1,27 +1,27 @@
 package dirwatch
 
 import (
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"syncagent/internal/inotify"
 )
 
-// inotify reports changes in directories, as the kernel's inotify does. Unlike packages for all systems it says when a program
+// watches reports changes in directories, as the kernel's inotify does. Unlike packages for all systems it says when a program
 // closes a file that it had open for writing: only then is the file complete.
-type inotify struct {
+type watches struct {
 	f    *os.File
 	mask uint32
 
 	mu    sync.Mutex
 	fd    int // of f; -1 when that is closed
-	dirs  map[uint32]watched
+	dirs  map[int]watched
 	round int
 }
 
@@ -31,12 +31,12 @@ type watched struct {
 	round int
 }
 
-func newInotify(closes bool) (*inotify, error) {
+func newWatches(closes bool) (*watches, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return nil, &fs.PathError{Op: "inotify", Path: "", Err: err}
 	}
-	w := &inotify{f: os.NewFile(uintptr(fd), "inotify"), fd: fd, dirs: map[uint32]watched{}}
+	w := &watches{f: os.NewFile(uintptr(fd), "inotify"), fd: fd, dirs: map[int]watched{}}
 	w.mask = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB |
 		unix.IN_ONLYDIR | unix.IN_DONT_FOLLOW | unix.IN_EXCL_UNLINK
 	if closes {
@@ -45,7 +45,7 @@ func newInotify(closes bool) (*inotify, error) {
 	return w, nil
 }
 
-func (w *inotify) close() {
+func (w *watches) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_ = w.f.Close() // it was only read
@@ -53,7 +53,7 @@ func (w *inotify) close() {
 }
 
 // add watches a directory. One that was renamed is watched under its new name from then on.
-func (w *inotify) add(dir string) error {
+func (w *watches) add(dir string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wd, err := unix.InotifyAddWatch(w.fd, dir, w.mask)
@@ -63,23 +63,23 @@ func (w *inotify) add(dir string) error {
 	if err != nil {
 		return &fs.PathError{Op: "watch", Path: dir, Err: err}
 	}
-	w.dirs[uint32(wd)] = watched{dir, w.round}
+	w.dirs[wd] = watched{dir, w.round}
 	return nil
 }
 
 // begin starts a new round, in which all directories are added again; end forgets those that were not, since they are elsewhere.
-func (w *inotify) begin() {
+func (w *watches) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.round++
 }
 
-func (w *inotify) end() {
+func (w *watches) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for wd, d := range w.dirs {
 		if d.round != w.round {
-			_, _ = unix.InotifyRmWatch(w.fd, wd) // it may be gone with its directory
+			_, _ = unix.InotifyRmWatch(w.fd, uint32(wd)) // it may be gone with its directory
 			delete(w.dirs, wd)
 		}
 	}
@@ -87,29 +87,25 @@ func (w *inotify) end() {
 
 // read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some. After a few events it
 // lets more gather for so long.
-func (w *inotify) read(gather time.Duration, fn func(path string, events uint32), lost func()) {
+func (w *watches) read(gather time.Duration, fn func(path string, events uint32), lost func()) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := w.f.Read(buf)
 		if err != nil {
 			return
 		}
-		for b := buf[:n]; len(b) >= unix.SizeofInotifyEvent; {
-			wd, mask := binary.NativeEndian.Uint32(b), binary.NativeEndian.Uint32(b[4:])
-			end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(b[12:]))
-			entry := strings.TrimRight(string(b[unix.SizeofInotifyEvent:end]), "\x00")
-			b = b[end:]
+		for event := range inotify.Events(buf[:n]) {
 			w.mu.Lock()
-			dir, known := w.dirs[wd]
-			if mask&unix.IN_IGNORED != 0 {
-				delete(w.dirs, wd)
+			dir, known := w.dirs[event.Watch]
+			if event.Mask&unix.IN_IGNORED != 0 {
+				delete(w.dirs, event.Watch)
 			}
 			w.mu.Unlock()
 			switch {
-			case mask&unix.IN_Q_OVERFLOW != 0:
+			case event.Mask&unix.IN_Q_OVERFLOW != 0:
 				lost()
-			case known && entry != "":
-				fn(filepath.Join(dir.path, entry), mask)
+			case known && event.Name != "":
+				fn(filepath.Join(dir.path, event.Name), event.Mask)
 			}
 		}
 		if n < len(buf)/2 {
