@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"syncagent/internal/usertext"
 )
 
@@ -45,17 +47,7 @@ func usualMode(mode uint64) bool {
 }
 
 // ByteCount formats a size for people, such as 1.5 GiB.
-func ByteCount(n uint64) string {
-	const units = "KMGTPE"
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, u := float64(n)/1024, 0
-	for ; f >= 1024 && u < len(units)-1; u++ {
-		f /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", f, units[u])
-}
+func ByteCount(n uint64) string { return humanize.IBytes(n) }
 
 // UTC formats a time for people who may be anywhere.
 func UTC(t time.Time) string { return t.UTC().Format(time.DateTime + " UTC") }

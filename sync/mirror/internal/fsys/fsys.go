@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/mountpoint"
@@ -416,18 +417,13 @@ func Inode(info fs.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }
 
 // MountsBelow implements FS.
 func (OS) MountsBelow(dir string) (mounts []string, err error) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
+	all, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return nil, err
 	}
 	dir = Resolve(dir) + "/"
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for row := range strings.Lines(string(table)) {
-		fields := strings.SplitN(row, " ", 6)
-		if len(fields) < 6 {
-			continue
-		}
-		if below, ok := strings.CutPrefix(unescape.Replace(fields[4]), dir); ok {
+	for _, mount := range all {
+		if below, ok := strings.CutPrefix(mount.Mountpoint, dir); ok {
 			mounts = append(mounts, below)
 		}
 	}
