@@ -125,7 +125,7 @@ func readFile(file string) ([]byte, error) {
 	var text []byte
 	if err == nil {
 		defer f.Close() //nolint:errcheck // read only
-		text, err = usertext.Read(f, maxBytes)
+		text, err = usertext.ReadUnchecked(f, maxBytes)
 	}
 	if errors.Is(err, usertext.ErrTooLong) {
 		return nil, &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("%s: %v", file, err)}

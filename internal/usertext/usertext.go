@@ -1,12 +1,10 @@
 // Package usertext reads texts that people and programs wrote: configuration, policies, lists, keys, exports of other stores.
 //
-// Editors and shells save one text in many forms. A Reader returns all of them as UTF-8 with lines that end in LF, and without
-// a byte-order mark, so that no other package has to know these forms. It never looks at what the text says. Values that users
-// store are no texts: they must stay byte for byte as they are.
+// Editors and shells save one text in many forms. This package returns all of them as UTF-8 without a byte order mark. Only that mark
+// selects an encoding; nothing is guessed. Values that users store are not texts: they must stay byte for byte as they are.
 package usertext
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
@@ -27,29 +25,51 @@ import (
 // ErrTooLong is the error of a text over its limit.
 var ErrTooLong = errors.New("larger than the limit")
 
-// NewReader returns the text in r. UTF-16 is recognised by its byte-order mark or, without one, by its first character.
+// ErrNotText is the error of a text in an encoding that no byte order mark names, such as Latin-1.
+var ErrNotText = errors.New("not valid text; save it as UTF-8")
+
+// NewReader decodes a stream by its byte order mark. It leaves line ends as they are, and the caller has to Check what it reads.
 func NewReader(r io.Reader) io.Reader {
-	in := bufio.NewReader(r)
-	head, _ := in.Peek(2)
-	var decoder transform.Transformer = transform.Nop
-	switch {
-	case len(head) < 2:
-	case head[0] == 0 && head[1] != 0:
-		decoder = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
-	case head[0] != 0 && head[1] == 0:
-		decoder = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
-	}
-	return transform.NewReader(in, transform.Chain(unicode.BOMOverride(decoder), lineEnds{}))
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// Clean returns the text that b holds.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// Clean decodes b by its byte order mark, and ends all lines in LF.
 func Clean(b []byte) []byte {
-	text, _ := io.ReadAll(NewReader(bytes.NewReader(b))) // neither the reader nor the decoders fail
-	return text
+	text, _ := io.ReadAll(NewReader(bytes.NewReader(b))) // neither the reader nor the decoder fails
+	return []byte(lineEnds.Replace(string(text)))
 }
 
-// Read reads a text of at most limit bytes. The error for a longer one wraps ErrTooLong.
+// Valid reports whether decoded bytes are text. NUL is not: it fills UTF-16 that has no byte order mark.
+func Valid(text []byte) bool { return utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 }
+
+// Check returns an error that wraps ErrNotText and names the first line that is not Valid.
+func Check(text []byte) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		if !Valid(line) {
+			return fmt.Errorf("line %d: %w", number, ErrNotText)
+		}
+	}
+	return nil
+}
+
+// Read reads, cleans and checks a text of at most limit bytes. The error for a longer one wraps ErrTooLong.
 func Read(r io.Reader, limit int) ([]byte, error) {
+	text, err := ReadUnchecked(r, limit)
+	if err != nil {
+		return nil, err
+	}
+	if err := Check(text); err != nil {
+		return nil, err
+	}
+	return text, nil
+}
+
+// ReadUnchecked is Read for a format with comments, which may have any bytes. Its parser has to check the rest.
+func ReadUnchecked(r io.Reader, limit int) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err != nil {
 		return nil, err
@@ -68,38 +88,6 @@ func ReadFile(name string, limit int) ([]byte, error) {
 	}
 	defer f.Close() //nolint:errcheck // read only
 	return Read(f, limit)
-}
-
-// lineEnds replaces CR LF, and a CR by itself, by LF.
-type lineEnds struct{ transform.NopResetter }
-
-// Transform implements transform.Transformer.
-func (lineEnds) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
-	for nSrc < len(src) {
-		i := bytes.IndexByte(src[nSrc:], '\r')
-		plain := src[nSrc:]
-		if i >= 0 {
-			plain = plain[:i]
-		}
-		n := copy(dst[nDst:], plain)
-		nDst, nSrc = nDst+n, nSrc+n
-		switch {
-		case n < len(plain):
-			return nDst, nSrc, transform.ErrShortDst
-		case i < 0:
-			return nDst, nSrc, nil
-		case nSrc+1 == len(src) && !atEOF:
-			return nDst, nSrc, transform.ErrShortSrc
-		case nSrc+1 < len(src) && src[nSrc+1] == '\n':
-			nSrc++ // the LF is copied next
-		case nDst == len(dst):
-			return nDst, nSrc, transform.ErrShortDst
-		default:
-			dst[nDst] = '\n'
-			nDst, nSrc = nDst+1, nSrc+1
-		}
-	}
-	return nDst, nSrc, nil
 }
 
 // Invisible returns the first character of a word that looks like a space or like nothing and is neither, such as the no-break

@@ -27,22 +27,32 @@ func TestEveryFormIsTheSameText(t *testing.T) {
 	const want = "name: caf\u00e9 \U0001f512\nnext: \"\\r\"\n\nlast"
 	crlf := strings.ReplaceAll(want, "\n", "\r\n")
 	for name, text := range map[string]string{
-		"as it is":              want,
-		"CRLF":                  crlf,
-		"CR":                    strings.ReplaceAll(want, "\n", "\r"),
-		"mark":                  "\ufeff" + want,
-		"mark and CRLF":         "\ufeff" + crlf,
-		"UTF-16LE":              utf16Text("\ufeff"+crlf, false),
-		"UTF-16BE":              utf16Text("\ufeff"+crlf, true),
-		"UTF-16LE without mark": utf16Text(want, false),
-		"UTF-16BE without mark": utf16Text(want, true),
+		"as it is":      want,
+		"CRLF":          crlf,
+		"CR":            strings.ReplaceAll(want, "\n", "\r"),
+		"mark":          "\ufeff" + want,
+		"mark and CRLF": "\ufeff" + crlf,
+		"UTF-16LE":      utf16Text("\ufeff"+crlf, false),
+		"UTF-16BE":      utf16Text("\ufeff"+crlf, true),
 	} {
-		if got := string(Clean([]byte(text))); got != want {
-			t.Errorf("%s: %q", name, got)
+		got, err := Read(iotest.OneByteReader(strings.NewReader(text)), 1000)
+		if err != nil || string(got) != want {
+			t.Errorf("%s: %q, %v", name, got, err)
 		}
-		var slow bytes.Buffer
-		if _, err := slow.ReadFrom(NewReader(iotest.OneByteReader(strings.NewReader(text)))); err != nil || slow.String() != want {
-			t.Errorf("%s, byte by byte: %q, %v", name, slow.String(), err)
+	}
+}
+
+func TestOtherEncodingsAreRefused(t *testing.T) {
+	for text, line := range map[string]string{
+		"a\r\ncaf\xe9\r\n":              "line 2:",
+		"\ufeffcaf\xe9":                 "line 1:",
+		utf16Text("a\nb", false):        "line 1:",
+		utf16Text("a\nb", true):         "line 1:",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "line 1:", // UTF-32
+	} {
+		_, err := Read(strings.NewReader(text), 1000)
+		if !errors.Is(err, ErrNotText) || !strings.HasPrefix(err.Error(), line) {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

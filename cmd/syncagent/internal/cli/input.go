@@ -100,7 +100,7 @@ func ReadLines(what, name string, limit int, like *regexp.Regexp) ([]byte, error
 
 // readLimited reads a text. More than limit bytes are an error.
 func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
-	b, err := usertext.Read(r, limit)
+	b, err := usertext.ReadUnchecked(r, limit)
 	if errors.Is(err, usertext.ErrTooLong) {
 		return nil, TooLarge(what, limit)
 	}

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
+
+	"syncagent/internal/usertext"
 )
 
 // maxPair bounds the text of a single value. Consul takes values up to 512 KiB, etcd up to 1.5 MiB.
@@ -124,7 +126,7 @@ func (p *pairs) text() ([]byte, error) {
 	case len(text) > maxPair:
 		return nil, errorf("it has more than %d MiB", maxPair>>20).WithHint("export and import one part after the other")
 	}
-	return text, nil
+	return usertext.Clean(text), nil
 }
 
 // documents reads one or more JSON documents that begin with the same bracket.
