@@ -15,8 +15,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -69,18 +67,17 @@ func Read(text []byte) (f File, ok bool) {
 			if id := privateID(block.Bytes); id != (keyID{}) {
 				f.private = append(f.private, id)
 			}
-		} else if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			certs = append(certs, c)
+		} else if block.Type == "CERTIFICATE" {
+			if c := parse(block.Bytes); c != nil {
+				certs = append(certs, c)
+			}
 		}
 	}
 	if len(certs) > 0 {
 		f.Fault = brokenChain(certs)
 		f.shown, f.authority = publicID(certs[0].PublicKey), certs[0].IsCA
 		f.names, f.sum = namesOf(certs), sha256.Sum256(certs[0].Raw)
-		last := slices.MinFunc(certs, endsBefore)
-		if f.authority { // a list of those that are trusted: it serves as long as one of them does
-			last = slices.MaxFunc(certs, endsBefore)
-		}
+		last := decisive(certs)
 		f.Ends = last.NotAfter
 		f.Soon = f.Ends.Add(-min(soon, f.Ends.Sub(last.NotBefore)/4))
 	}
@@ -89,26 +86,6 @@ func Read(text []byte) (f File, ok bool) {
 		f.Fault = cmp.Or(damage(text, whole), f.Fault)
 	}
 	return f, f.kind != ""
-}
-
-func endsBefore(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
-
-// brokenChain says where authorities that follow a server's certificate did not sign the one before.
-func brokenChain(certs []*x509.Certificate) string {
-	if certs[0].IsCA {
-		return ""
-	}
-	for i, c := range certs[1:] {
-		before := certs[i]
-		if !c.IsCA { // a list, and no chain
-			return ""
-		}
-		err := c.CheckSignature(before.SignatureAlgorithm, before.RawTBSCertificate, before.Signature)
-		if old := x509.InsecureAlgorithmError(0); err != nil && !errors.As(err, &old) {
-			return fmt.Sprintf("the chain is broken: its certificate %d did not sign the one before", i+2)
-		}
-	}
-	return ""
 }
 
 func publicID(key crypto.PublicKey) (id keyID) {

@@ -22,8 +22,9 @@ const (
 
 // namesOf returns the names that the certificates of a file are valid for, in lower case. A list of authorities has none.
 func namesOf(certs []*x509.Certificate) (names []string) {
-	for _, c := range certs {
-		if c.IsCA && len(certs) > 1 { // alone, it may be a server's that signed itself
+	for i, c := range certs {
+		mayServe := i == 0 && (len(certs) == 1 || ofServer(c)) // alone, it may be a server's that signed itself
+		if c.IsCA && !mayServe {
 			continue
 		}
 		own := slices.Clone(c.DNSNames)
@@ -31,8 +32,7 @@ func namesOf(certs []*x509.Certificate) (names []string) {
 			own = append(own, ip.String())
 		}
 		common := c.Subject.CommonName
-		isHost := strings.Contains(common, ".") && !strings.Contains(common, " ")
-		if len(own) == 0 && common != "" && (isHost || !c.IsCA) {
+		if len(own) == 0 && common != "" && (isHost(common) || !c.IsCA) {
 			own = []string{common}
 		}
 		for _, name := range own {
