@@ -53,26 +53,26 @@ func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 // closeReplaced closes a dead connection. If the peer has subscribed on the new one already, gossipsub forgets that with its stream on the
 // dead one. A peer subscribes only once, so then the new connection has to go too, and the peer dials again.
 func closeReplaced(dead, c network.Conn) {
-	hadGossip := gossipStreams(dead) > 0
-	hasSubscribed := gossipStreams(c) > 0
+	hadGossip := len(gossipStreams(dead)) > 0
+	hasSubscribed := len(gossipStreams(c)) > 0
 	_ = dead.Close()
 	if hadGossip && hasSubscribed {
 		_ = c.Close()
 	}
 }
 
-func gossipStreams(c network.Conn) int {
+func gossipStreams(c network.Conn) []network.Stream {
 	isOther := func(st network.Stream) bool { return !slices.Contains(pubsub.GossipSubDefaultProtocols, st.Protocol()) }
-	return len(slices.DeleteFunc(c.GetStreams(), isOther))
+	return slices.DeleteFunc(c.GetStreams(), isOther)
 }
 
 // closeTwin closes one of two connections to a peer, if the other has both streams of gossip. Gossipsub forgets the subscription of a
 // peer when either stream ends, and would never send it a message again.
 func closeTwin(a, b network.Conn) {
 	switch {
-	case gossipStreams(a) == 2:
+	case len(gossipStreams(a)) == 2:
 		_ = b.Close()
-	case gossipStreams(b) == 2:
+	case len(gossipStreams(b)) == 2:
 		_ = a.Close()
 	}
 }

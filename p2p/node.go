@@ -312,12 +312,13 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	n.gate.open()
 
 	spokes := &spokes{sessions: n.sessions, loaded: n.isLoaded, pulled: n.syncer.takePulled, gossip: gossip, fed: map[peer.ID]bool{}}
+	mender := &mender{host: n.host, topic: t, sessions: n.sessions, loaded: n.isLoaded, log: n.log}
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
 		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
-		n.founder.run, n.rollCall.run, n.partition.run, spokes.run, n.serveJoins,
+		n.founder.run, n.rollCall.run, n.partition.run, spokes.run, mender.run, n.serveJoins,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}
