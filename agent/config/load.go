@@ -22,7 +22,8 @@ import (
 // SystemFile is where the configuration of the host's own agent lies.
 const SystemFile = "/etc/syncagent/syncagent.yaml"
 
-const maxBytes = 1 << 20
+// MaxBytes bounds the text of a configuration.
+const MaxBytes = 1 << 20
 
 // Find says which file to read: explicit if not empty, else $SYNCAGENT_CONFIG, else for others than root
 // $XDG_CONFIG_HOME/syncagent/syncagent.yaml if it exists, else SystemFile. Never anything in the working directory.
@@ -125,7 +126,7 @@ func readFile(file string) ([]byte, error) {
 	var text []byte
 	if err == nil {
 		defer f.Close() //nolint:errcheck // read only
-		text, err = usertext.ReadUnchecked(f, maxBytes)
+		text, err = usertext.ReadUnchecked(f, MaxBytes)
 	}
 	if errors.Is(err, usertext.ErrTooLong) {
 		return nil, &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("%s: %v", file, err)}

@@ -13,7 +13,7 @@ func TestConfigFromAnEndlessFile(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	large := filepath.Join(t.TempDir(), "c.yaml")
-	if err := os.WriteFile(large, make([]byte, maxBytes+1), 0o600); err != nil {
+	if err := os.WriteFile(large, make([]byte, MaxBytes+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(large, nil); err == nil || !strings.Contains(err.Error(), "limit") {

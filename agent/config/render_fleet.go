@@ -42,8 +42,8 @@ func (c *Config) RenderFleet(until time.Time) ([]byte, error) {
 	if !c.readsBack(text) { // white space that a block does not keep
 		text = []byte(b.String() + "first_policy: " + strconv.Quote(c.FirstPolicy) + "\n" + fleetTail)
 	}
-	if len(text) > maxBytes/2 || !c.readsBack(text) {
-		return nil, api.Errorf(api.CodeBadPolicy, "the first policy does not fit into a configuration, which has room for %d bytes of it", maxBytes/2).
+	if len(text) > MaxBytes/2 || !c.readsBack(text) {
+		return nil, api.Errorf(api.CodeBadPolicy, "the first policy does not fit into a configuration, which has room for %d bytes of it", MaxBytes/2).
 			WithHint("begin with a short policy, and put the rest in force with `syncagent acl apply`")
 	}
 	return text, nil

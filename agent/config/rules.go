@@ -180,7 +180,7 @@ func (k *check) list(e entry, is, key string, list []string) {
 		}
 	case "key":
 		for i, name := range list {
-			if err := checkKey(name); err != nil {
+			if err := CheckKey(name); err != nil {
 				k.add(fmt.Sprintf("%s[%d]", key, i), "%v", err)
 			}
 		}

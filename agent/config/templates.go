@@ -119,8 +119,8 @@ func (t *TemplateConfig) check(k *check, key string) {
 	k.rules(reflect.ValueOf(*t), key)
 }
 
-// checkKey checks one of a template's keys. A pattern would match nothing, and so hide all values without an error.
-func checkKey(key string) error {
+// CheckKey checks one of a template's keys. A pattern would match nothing, and so hide all values without an error.
+func CheckKey(key string) error {
 	if key == "" || strings.ContainsAny(key, "*?[") {
 		return fmt.Errorf("want a key such as /web, without wildcards, not %q", key)
 	}

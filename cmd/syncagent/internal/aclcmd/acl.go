@@ -6,9 +6,6 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// DefaultGroup is the group that the first policy of a network has, and that admit uses unless told otherwise.
-const DefaultGroup = "@hosts"
-
 // ACL returns the command `syncagent acl`.
 func ACL() *cobra.Command {
 	return &cobra.Command{

@@ -1,29 +1,15 @@
 package aclcmd
 
 import (
-	"context"
-	"slices"
-
 	"github.com/spf13/cobra"
 
-	"syncagent/acl"
-	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
-	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/internal/record"
+	"syncagent/cmd/syncagent/internal/policyedit"
 )
-
-type applyOptions struct {
-	adminKey  string
-	loss      lossOptions
-	merge     bool // only of apply and edit
-	overwrite bool // only of apply
-}
 
 // Apply returns the command `syncagent acl apply`.
 func Apply(env *cli.Env) *cobra.Command {
-	var o applyOptions
+	var o policyedit.ApplyOptions
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Sign a policy file and put it in force",
@@ -36,126 +22,9 @@ has not seen, the command changes nothing and exits with 6. An unchanged text is
 
   # Take a write permission away, but keep what was written with it
   syncagent acl apply policy.txt --keep`,
-		RunE: cli.RunWith(env, runApply, &o),
+		RunE: cli.RunWith(env, policyedit.Apply, &o),
 	}
-	o.add(cmd)
-	cmd.Flags().BoolVar(&o.overwrite, "overwrite", false, "undo changes that were made since the file was saved")
+	o.AddFlags(cmd)
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "undo changes that were made since the file was saved")
 	return cmd
-}
-
-func (o *applyOptions) add(cmd *cobra.Command) {
-	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	o.loss.add(cmd)
-	cmd.Flags().BoolVar(&o.merge, "merge", false, "resolve all forks of the policy, even if the file lacks some of their changes")
-}
-
-func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
-	return applyFile(ctx, env, args[0], o, func(*change) error { return nil })
-}
-
-// applyFile puts a file in force, unless checkBase refuses the policy that it would replace.
-func applyFile(ctx context.Context, env *cli.Env, name string, o applyOptions, checkBase func(*change) error) error {
-	text, err := hostcmd.ReadPolicy(name)
-	if err != nil {
-		return err
-	}
-	var closed []acl.Invitation
-	err = applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) ([]byte, error) {
-		if err := checkBase(p); err != nil {
-			return nil, err
-		}
-		p.merge = mergeComplete
-		if o.merge {
-			p.merge = mergeAll
-		}
-		completed, err := p.prepare(ctx, env, name, text)
-		if err != nil {
-			return nil, err
-		}
-		next, err := acl.Parse(completed)
-		if err != nil {
-			return nil, err
-		}
-		if !o.overwrite {
-			if err := p.refuseOutdated(ctx, env, name, text, next); err != nil {
-				return nil, err
-			}
-		}
-		completed, closed, err = p.closeWaysBack(ctx, env, completed, next)
-		if err != nil {
-			return nil, err
-		}
-		if p.now == nil || (len(closed) == 0 && !isCopy(text, p.origin, p.now.Signed)) { // the file has not seen those retirements
-			p.edition = new(edition.Of(text))
-		}
-		p.mayRepeat, err = p.needsNoSignature(ctx, env, next)
-		if err != nil {
-			return nil, err
-		}
-		for _, w := range newWarnings(p.file(), p.origin, next) {
-			env.Warn("%s: %s", name, w) // not through p.warnings, which would ask a question
-		}
-		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
-			p.risks = append(p.risks, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
-		}
-		return p.carryKeeps(ctx, env, text, completed, o.loss)
-	})
-	if err == nil {
-		reportClosed(env, closed, "a revoked host", o.adminKey, false)
-	}
-	return err
-}
-
-// needsNoSignature reports whether signing the text in force again would bring nothing. A new signature may be what the admin is after,
-// and so may a higher serial or the end of a fork.
-func (p *change) needsNoSignature(ctx context.Context, env *cli.Env, next *acl.File) (bool, error) {
-	if p.now == nil || p.merge == mergeAll || !p.hasSigned(p.now.Signed) || next.Serial > p.now.Serial {
-		return false, nil
-	}
-	if len(p.forks) == 0 {
-		return true, nil
-	}
-	log, err := askLog(ctx, env)
-	ends := func(fork *acl.Signed) bool { return len(missingChanges(next, p.now.Signed, fork, log)) == 0 }
-	return !slices.ContainsFunc(p.forks, ends), err
-}
-
-// newWarnings returns the warnings of `acl check` that the next text has, and the text in force has not. That one may be nil.
-// The line numbers are those of the text as it was written: the command may have added lines, which also cure some warnings.
-func newWarnings(now, written, next *acl.File) (warnings []acl.Warning) {
-	known := map[string]int{}
-	if now != nil {
-		for _, w := range acl.Lint(now) {
-			known[w.Msg]++
-		}
-	}
-	lines := map[string][]int{}
-	for _, w := range acl.Lint(written) {
-		lines[w.Msg] = append(lines[w.Msg], w.Line)
-	}
-	for _, w := range acl.Lint(next) {
-		w.Line = 0
-		if left := lines[w.Msg]; len(left) > 0 {
-			w.Line = left[0]
-			lines[w.Msg] = left[1:]
-		}
-		known[w.Msg]--
-		if known[w.Msg] < 0 {
-			warnings = append(warnings, w)
-		}
-	}
-	return warnings
-}
-
-// prepare checks a text that somebody wrote, and adds the lines that it leaves out.
-func (p *change) prepare(ctx context.Context, env *cli.Env, name string, text []byte) ([]byte, error) {
-	file, err := parseWritten(name, text)
-	if err != nil {
-		return nil, err
-	}
-	if file.Network != (record.NetworkID{}) && file.Network != p.network {
-		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
-			WithHint("remove its network line")
-	}
-	return p.completeAndTest(ctx, env, name, text, file)
 }

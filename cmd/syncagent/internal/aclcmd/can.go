@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/internal/record"
 )
 
@@ -58,7 +59,7 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	out := false
 	if !acl.IsSubject(who) {
-		key, err := findKey(now, who)
+		key, err := policyedit.FindKey(now, who)
 		if err != nil {
 			return err
 		}

@@ -2,14 +2,12 @@ package aclcmd
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/policyedit"
 )
 
 // Check returns the command `syncagent acl check`.
@@ -27,7 +25,7 @@ warn of likely mistakes. Without FILE, check the policy in force.`,
 }
 
 func runCheck(ctx context.Context, env *cli.Env, args []string) error {
-	name, file, err := checkedPolicy(ctx, env, args)
+	name, file, err := policyedit.CheckedPolicy(ctx, env, args)
 	if err != nil {
 		return err
 	}
@@ -42,50 +40,4 @@ func runCheck(ctx context.Context, env *cli.Env, args []string) error {
 		env.Passed("%s: ok, %d identities, %d rules, %d tests", name, len(file.Identities), len(file.Rules), tests)
 	})
 	return nil
-}
-
-// checkedPolicy reads and checks the policy file that words name, or else the policy in force.
-func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name string, file *acl.File, err error) {
-	if len(words) > 0 {
-		text, err := hostcmd.ReadPolicy(words[0])
-		if err != nil {
-			return "", nil, err
-		}
-		file, err = checkFile(ctx, env, words[0], text)
-		return words[0], file, err
-	}
-	now, err := env.Policy(ctx)
-	if err != nil {
-		return "", nil, err
-	}
-	name = "policy in force"
-	file, err = checkDraft(ctx, env, name, now.Text)
-	if bad := api.ErrorOf(err); bad != nil && bad.Code == api.CodeBadPolicy {
-		bad.Err = cli.ErrPolicyInForce
-		err = bad
-	}
-	return name, file, err
-}
-
-// checkFile checks a text as apply would. Without an agent of its network, the tests know only the hosts that the text names.
-func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
-	file, err := parseWritten(name, text)
-	if err != nil || !testsInvited(file) {
-		return file, err
-	}
-	now, err := env.Policy(ctx)
-	if err == nil && slices.ContainsFunc(file.Invitations(), func(i acl.Invitation) bool { return now.File.HasKey(i.Key) }) {
-		p := &change{network: now.Network}
-		p.startFrom(now)
-		_, err = p.completeAndTest(ctx, env, name, text, file)
-		if err == nil || api.CodeOf(err) == api.CodeBadPolicy {
-			return file, err
-		}
-	}
-	why := "the agent has none of its invitations"
-	if err != nil {
-		why = cli.Classify(ctx, err).Message
-	}
-	env.Note("%s is tested without invited hosts: %s", name, why)
-	return hostcmd.CheckPolicy(name, text)
 }

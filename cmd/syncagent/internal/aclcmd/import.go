@@ -14,7 +14,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/signing"
 )
 
 // ImportReplds returns the command `syncagent acl import-replds`.
@@ -31,7 +31,7 @@ still needs, and suggests entries of local_rules with which clients keep their c
 }
 
 func runImportReplds(_ context.Context, env *cli.Env, args []string) error {
-	list, err := cli.ReadLines("access list", args[0], hostcmd.MaxPolicyFile, regexp.MustCompile(`\s/`))
+	list, err := cli.ReadLines("access list", args[0], signing.MaxPolicyFile, regexp.MustCompile(`\s/`))
 	if err != nil {
 		return err
 	}

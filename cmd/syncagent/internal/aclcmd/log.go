@@ -11,6 +11,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
 )
 
 // Log returns the command `syncagent acl log`.
@@ -67,20 +68,20 @@ func explainForks(env *cli.Env, r *apiv1.LogResponse) error {
 	if !slices.ContainsFunc(r.GetTexts(), (*apiv1.PolicyText).GetUnmerged) {
 		return nil
 	}
-	log, err := parseLog(r)
-	at := slices.IndexFunc(log, func(t loggedText) bool { return t.inForce })
+	log, err := policyedit.ParseLog(r)
+	at := slices.IndexFunc(log, func(t policyedit.LoggedText) bool { return t.InForce })
 	if err != nil || at < 0 {
 		return err
 	}
 	for _, t := range log {
-		if !t.unmerged {
+		if !t.Unmerged {
 			continue
 		}
-		name := nameOf(t.Signed)
-		if t.untrusted {
+		name := policyedit.NameOf(t.Signed)
+		if t.Untrusted {
 			name += ", which may be a thief's"
 		}
-		if missing := missingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
+		if missing := policyedit.MissingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
 			env.Warn("%s", cli.Listed("the policy in force lacks changes of "+name, missing))
 		}
 	}

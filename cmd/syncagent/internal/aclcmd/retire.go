@@ -1,25 +1,16 @@
 package aclcmd
 
 import (
-	"context"
-	"time"
-
 	"github.com/spf13/cobra"
 
-	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/signing"
 )
-
-type retireOptions struct {
-	adminKey string
-	at       string
-	loss     lossOptions
-}
 
 // Retire returns the command `syncagent acl retire`.
 func Retire(env *cli.Env) *cobra.Command {
-	var o retireOptions
+	var o policyedit.RetireOptions
 	cmd := &cobra.Command{
 		Use:        "retire KEY|NAME",
 		SuggestFor: []string{"remove", "delete", "del", "rm", "forget", "evict", "kick"},
@@ -31,48 +22,10 @@ stays. If anyone may still have the key, use "syncagent acl revoke": they could 
 
   # End an invitation; its hosts stay
   syncagent acl retire invite-hosts`,
-		RunE: cli.RunWith(env, runRetire, &o),
+		RunE: cli.RunWith(env, policyedit.Retire, &o),
 	}
-	cmd.Flags().StringVar(&o.at, "at", "", "keep only what it wrote up to the time `T` (default: now)")
-	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	o.loss.add(cmd)
+	cmd.Flags().StringVar(&o.At, "at", "", "keep only what it wrote up to the time `T` (default: now)")
+	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
+	o.Loss.AddFlags(cmd)
 	return cmd
-}
-
-func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions) error {
-	until := time.Now()
-	if o.at != "" {
-		o.loss.backdated = true
-		var err error
-		until, err = cli.ParseMoment("--at", o.at, until)
-		if err != nil {
-			return err
-		}
-	}
-	until = until.Add(time.Second) // the text has whole seconds
-	return editPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) {
-		text, key, err := textToEdit(p.now, args[0])
-		if err != nil {
-			return nil, err
-		}
-		if i, invites := p.now.File.Invitation(key); invites {
-			if !i.Until.After(until.Add(acl.InvitationGrace)) && !p.now.File.Reminds(i) {
-				return nil, nil // as after the revocation of one of its hosts
-			}
-			until = until.Add(acl.InvitationGrace)
-		}
-		if p.now.Member(key) && offlineKeys(ctx, env)(key) {
-			noteUnsent(env, args[0])
-		}
-		text, err = acl.Retire(text, key, until)
-		if err != nil {
-			err = cli.Usagef("%v", err)
-		}
-		return text, err
-	})
-}
-
-// noteUnsent names the loss that no agent can count.
-func noteUnsent(env *cli.Env, host string) {
-	env.Note("%s is not connected to this agent: writes that it has not sent to any host are lost with it", host)
 }

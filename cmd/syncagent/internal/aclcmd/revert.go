@@ -1,23 +1,16 @@
 package aclcmd
 
 import (
-	"context"
-	"errors"
-	"slices"
-	"strings"
-
 	"github.com/spf13/cobra"
 
-	"syncagent/acl"
-	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/internal/record"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/signing"
 )
 
 // Revert returns the command `syncagent acl revert`.
 func Revert(env *cli.Env) *cobra.Command {
-	var o applyOptions
+	var o policyedit.ApplyOptions
 	cmd := &cobra.Command{
 		Use:   "revert SERIAL",
 		Short: "Roll back to an earlier policy",
@@ -25,134 +18,9 @@ func Revert(env *cli.Env) *cobra.Command {
 retired keys stay out, ended invitations stay ended, and kept versions stay.`,
 		Example:     `  syncagent acl revert 7`,
 		Annotations: cli.Manual("policy-rules.md#roll-back-a-policy-change"),
-		RunE:        cli.RunWith(env, runRevert, &o),
+		RunE:        cli.RunWith(env, policyedit.Revert, &o),
 	}
-	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
-	o.loss.add(cmd)
+	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
+	o.Loss.AddFlags(cmd)
 	return cmd
-}
-
-func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
-	old, err := choosePolicy(ctx, env, args)
-	if err != nil {
-		return err
-	}
-	if old.GetInForce() {
-		env.Note("nothing to change")
-		return nil
-	}
-	signed, err := acl.ParseSigned(old.GetSigned())
-	if err != nil {
-		return err
-	}
-	var lasting acl.Lasting
-	err = applyPolicy(ctx, env, o.adminKey, guardServices(env, o.loss.drop, guardLoss(env, o.loss)), func(p *change) (text []byte, err error) {
-		p.origin, p.once = signed.File, true // it would also undo a change that the admin has not seen
-		if old.GetUntrusted() {
-			p.warnings = append(p.warnings, "no trusted key has signed "+nameOf(signed)+": read it first, it may be a thief's")
-			p.warn("it has these permanent lines", p.file().Lacks(signed.File).Describe())
-		}
-		if p.now == nil {
-			p.resume(signed)
-		}
-		text = acl.SetHeader(signed.Text, p.network, p.serial)
-		if p.now == nil {
-			return text, nil
-		}
-		text, err = p.keepRenewed(ctx, env, text)
-		if err != nil {
-			return nil, err
-		}
-		if signed.Serial+1 != p.now.Serial { // otherwise a replacement is the very change to undo
-			text, err = p.keepHeirs(ctx, env, text)
-			if err != nil {
-				return nil, err
-			}
-		}
-		text, lasting, err = p.inheritSince(ctx, env, text, signed)
-		if errors.Is(err, acl.ErrTooManyKeeps) {
-			return nil, api.Errorf(api.CodeTooLarge, "the two policies together have %w", err).
-				WithHint("copy the rules of `syncagent acl show %d` into the output of `syncagent acl show`, and apply that", signed.Serial)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return p.keepFormer(ctx, env, text, *p.now.File)
-	})
-	if err != nil {
-		return err
-	}
-	var revoked, retired []string
-	for _, id := range lasting.Revoked {
-		if id.Alias != "" {
-			revoked = append(revoked, id.Alias)
-		}
-	}
-	for _, r := range lasting.Retired {
-		if alias := signed.File.AliasOf(r.Key); alias != "" {
-			retired = append(retired, alias)
-		}
-	}
-	if len(revoked) > 0 {
-		env.Note("still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
-	}
-	if len(retired) > 0 {
-		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
-	}
-	return nil
-}
-
-// inheritSince adds the lasting lines of the text in force to an earlier one. That includes the retirements of keys whose lines an admin
-// has deleted since: only the texts in between still have them.
-func (p *change) inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier *acl.Signed) ([]byte, acl.Lasting, error) {
-	inForce := p.now.Signed
-	log, err := askLog(ctx, env)
-	if err != nil {
-		return nil, acl.Lasting{}, err
-	}
-	deleted := map[record.PublicKey]bool{}
-	for _, k := range inForce.File.Former {
-		deleted[k.Key] = earlier.File.AliasOf(k.Key) != ""
-	}
-	from := *inForce.File
-	from.Retired = slices.Clone(from.Retired)
-	from.Identities = slices.Clone(from.Identities)
-	for i, id := range from.Identities { // an invited host that was replaced since gets its name back, so that it can be replaced again
-		id.Alias = id.Alias[:max(0, strings.LastIndexByte(id.Alias, '-'))]
-		if _, was := id.PlainName(); was && !earlier.File.Names(id.Alias) {
-			from.Identities[i] = id
-		}
-	}
-	for _, t := range log {
-		if t.untrusted || t.Serial <= earlier.Serial || !inForce.Descends(t.Signed) {
-			continue
-		}
-		for _, r := range t.File.Retired {
-			if deleted[r.Key] {
-				from.Retired = append(from.Retired, r)
-			}
-		}
-		for _, id := range t.File.Identities { // the last text that names a key decides
-			delete(deleted, id.Key)
-		}
-		for _, r := range t.File.Retired {
-			delete(deleted, r.Key)
-		}
-	}
-	from.Keeps = nil
-	text, lasting, err := acl.Inherit(text, &from)
-	if err != nil {
-		return nil, lasting, err
-	}
-	text, err = p.withKeeps(ctx, env, text, earlier.File.Lacks(inForce.File).Keeps)
-	return text, lasting, err
-}
-
-// resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy
-// as it was, so the lines that counted beside it survive, as in a handover. An earlier text says that later ones may be a thief's.
-func (p *change) resume(chosen *acl.Signed) {
-	texts := chosen.Contemporaries(p.untrusted)
-	if last := acl.Effective(texts); last != nil && last.Hash == chosen.Hash {
-		p.others, p.forks = texts, acl.Forks(last, texts)
-	}
 }

@@ -3,14 +3,11 @@ package aclcmd
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
 )
 
 // Show returns the command `syncagent acl show`.
@@ -26,7 +23,7 @@ func Show(env *cli.Env) *cobra.Command {
 }
 
 func runShow(ctx context.Context, env *cli.Env, args []string) error {
-	text, err := choosePolicy(ctx, env, args)
+	text, err := policyedit.ChoosePolicy(ctx, env, args)
 	if err != nil {
 		return err
 	}
@@ -34,27 +31,4 @@ func runShow(ctx context.Context, env *cli.Env, args []string) error {
 		fmt.Fprintf(env.Stdout, "%s", text.GetSigned())
 	})
 	return nil
-}
-
-// choosePolicy returns the text with a serial or the beginning of a hash; without an argument the one in force.
-func choosePolicy(ctx context.Context, env *cli.Env, words []string) (*apiv1.PolicyText, error) {
-	r, err := cli.Ask(ctx, env, env.Agent().Policy.Log, &apiv1.LogRequest{})
-	if err != nil {
-		return nil, err
-	}
-	found := slices.DeleteFunc(r.GetTexts(), func(t *apiv1.PolicyText) bool {
-		if len(words) == 0 {
-			return !t.GetInForce()
-		}
-		return fmt.Sprint(t.GetSerial()) != words[0] && (len(words[0]) < 12 || !strings.HasPrefix(t.GetHash(), words[0]))
-	})
-	switch {
-	case len(found) == 1:
-		return found[0], nil
-	case len(words) == 0:
-		return nil, errNoPolicy()
-	case len(found) > 1:
-		return nil, cli.Usagef("%d policies have serial %s", len(found), words[0]).WithHint("use the hash of one of them, from `syncagent acl log`")
-	}
-	return nil, api.Errorf(api.CodeNotFound, "no policy %s", words[0]).WithHint("`syncagent acl log` lists them")
 }

@@ -2,13 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 )
-
-var errEnough = errors.New("the gaps come first")
 
 // Awaited returns which values at or below a prefix have not arrived. With paths, only these count. It returns nil if the agent cannot
 // tell: then the command's own calls will fail, too.
@@ -17,14 +15,10 @@ func (env *Env) Awaited(ctx context.Context, prefix string, paths ...string) *ap
 }
 
 // Gaps is Awaited for any list with a check.
-func (env *Env) Gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Gaps) {
+func (env *Env) Gaps(ctx context.Context, r *apiv1.ListRequest) *apiv1.Gaps {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	_, _ = env.Agent().CheckedEntries(ctx, r, func(gaps *apiv1.Gaps) error {
-		lacks = gaps
-		return errEnough
-	}, func(*apiv1.Entry) error { return errEnough })
-	return lacks
+	return batch.Gaps(ctx, env.Agent(), r)
 }
 
 // CheckArrived returns an error unless the newest versions at and below a prefix are here, or those of some paths.

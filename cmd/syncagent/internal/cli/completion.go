@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/printable"
 	"syncagent/internal/record"
@@ -119,7 +120,7 @@ func (env *Env) versionsOf(ctx context.Context, given []string) (words []string)
 	}
 	for _, e := range r.GetEntries() {
 		if !e.GetDropped() {
-			words = append(words, ShortVersion(e.GetVersion())+"\t"+TimeOf(e.GetHlc())+" "+AuthorOf(e)+" "+ContentOf(e))
+			words = append(words, ShortVersion(e.GetVersion())+"\t"+TimeOf(e.GetHlc())+" "+api.AuthorOf(e)+" "+ContentOf(e))
 		}
 	}
 	return words

@@ -25,17 +25,6 @@ func formatHLC(hlc, layout string) string {
 	return h.Time().UTC().Format(layout)
 }
 
-// AuthorOf returns the author's alias, or the end of the key.
-func AuthorOf(e *apiv1.Entry) string {
-	switch {
-	case e.GetAlias() != "":
-		return e.GetAlias()
-	case len(e.GetAuthor()) > 8:
-		return "…" + e.GetAuthor()[len(e.GetAuthor())-8:]
-	}
-	return "-"
-}
-
 // ContentOf describes a version in one word: its size, deleted, not-arrived, erased or dropped.
 func ContentOf(e *apiv1.Entry) string {
 	switch {

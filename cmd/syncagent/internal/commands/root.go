@@ -31,7 +31,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.History(env),
 		valuecmd.Restore(env),
 		erasecmd.Erase(env),
-		datacmd.Import(env),
+		datacmd.Import(env, mirrorcmd.Push),
 		datacmd.Export(env),
 		nest(mirrorcmd.Mirror(env),
 			mirrorcmd.Confirm(env),

@@ -38,7 +38,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.History(env),
 		valuecmd.Restore(env),
 		erasecmd.Erase(env),
-		datacmd.Import(env),
+		datacmd.Import(env, nil),
 		datacmd.Export(env),
 	)
 	section(root, "setup", "Hosts and rights:",

@@ -13,11 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	"syncagent/agent/convert"
+	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/filter"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
 )
@@ -26,16 +27,21 @@ import (
 var importFormats = append([]string{formatDir}, convert.Names()...)
 
 type importOptions struct {
-	writer.Options
-	writer.ImportOptions
+	importer.Options
+	write        writer.Options
+	preview      valuediff.Options
+	push         Push
 	watch        bool
 	trustPipe    bool
 	format, mode string
 }
 
-// Import returns the command `syncagent import`.
-func Import(env *cli.Env) *cobra.Command {
-	var o importOptions
+// Push writes all changes in a directory to the store until ctx ends.
+type Push func(ctx context.Context, env *cli.Env, prefix, dir string, include, exclude []string) error
+
+// Import returns the command `syncagent import`. It calls push for --watch, which a client refuses.
+func Import(env *cli.Env, push Push) *cobra.Command {
+	o := importOptions{push: push}
 	cmd := &cobra.Command{
 		Use:        "import FILE|DIR|- PREFIX",
 		SuggestFor: []string{"upload", "load", "publish"},
@@ -66,34 +72,36 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty or seems to be at the wrong depth")
 	cmd.Flags().BoolVar(&o.trustPipe, "trust-pipe", false, "with --delete, accept a pipe whose format has no end marker, such as JSON lines")
 	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be written and deleted, but change nothing")
-	o.ImportOptions.AddFlags(cmd)
+	o.preview.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "continue, and follow all changes in DIR")
 	cmd.Flags().BoolVar(&o.FollowLinks, "follow-links", false, "follow symbolic links in DIR, even to files outside of it")
 	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
 	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; default removes the stored mode")
-	o.AddMakePrivateFlag(cmd)
+	writer.AddMakePrivateFlag(cmd, &o.Options)
 	env.CompleteFlag(cmd, "format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
-	o.AddWaitFlags(env, cmd)
+	o.write.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("watch", "diff")
 	cmd.MarkFlagsMutuallyExclusive("watch", "follow-links")
 	cmd.MarkFlagsMutuallyExclusive("watch", "mode")
-	o.AddKeyFlag(cmd)
+	o.write.AddKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
 	cli.GroupFlags(cmd, "the input", "follow-links", "include", "exclude", "format", "trust-pipe")
 	return cmd
 }
 
 func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
-	if err := cmp.Or(o.Check(env), o.parseMode()); err != nil {
+	if err := cmp.Or(o.preview.Check(env), o.parseMode()); err != nil {
 		return err
 	}
 	if !o.Delete {
 		env.Ignored("only --delete needs to know that the input is complete", "trust-pipe")
 	}
-	w, err := writer.New(ctx, env, o.Options)
+	o.Differ = o.preview.Differ(env)
+	o.DryRun = o.DryRun || o.preview.Diff
+	w, err := writer.New(ctx, env, o.write)
 	if err != nil {
 		return err
 	}
@@ -114,7 +122,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 		return err
 	}
 	defer in.Close() //nolint:errcheck // read only
-	i, err := writer.NewImporter(w, prefix, o.ImportOptions, source)
+	i, err := w.NewImporter(prefix, o.Options, source)
 	if err != nil {
 		return err
 	}
@@ -124,7 +132,10 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix, o.format))) // an input that was interrupted is not invalid
 	}
 	err = i.Finish(copied)
-	if o.DryRun || o.Diff {
+	if copied != nil {
+		err = w.Failure(err, "wrote")
+	}
+	if o.DryRun {
 		err = cli.NeedsRead(err, prefix)
 	}
 	if copied != nil {
@@ -142,11 +153,10 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if !o.watch {
 		return err
 	}
-	o.Exclude = slices.Concat(i.Exclude, i.CopyPatterns())
-	return watchImport(ctx, env, prefix, source, o.ImportOptions)
+	return o.push(ctx, env, prefix, source, o.Include, slices.Concat(i.Exclude, i.CopyPatterns()))
 }
 
-func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, err error) {
+func openImport(env *cli.Env, name string, o *importOptions) (in importer.Input, err error) {
 	dir := false
 	if name != "-" {
 		info, err := os.Stat(name)
@@ -163,19 +173,9 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 		if err != nil {
 			return in, cli.ReadFailure("directory", name, err)
 		}
-		return o.directory(files), nil
+		return importer.Directory(files, o.DryRun), nil
 	}
 	return openStream(env, name, o)
-}
-
-// directory returns the input that has the files of a directory.
-func (o *importOptions) directory(files convert.Dir) writer.Input {
-	in := writer.Input{Read: files.Read, Names: files.Names, Private: files.ReadPrivate, Count: files.Count, Close: files.Close}
-	in.Within = func(f *filter.Filter) writer.Input { return o.directory(files.Within(f)) }
-	if !o.DryRun && !o.Diff { // a mirror can wait only for a large file that was written before the files that name it
-		in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
-	}
-	return in
 }
 
 // parseMode sets Mode from --mode.

@@ -4,9 +4,10 @@ import (
 	"io"
 
 	"syncagent/agent/api"
+	"syncagent/agent/batch"
+	"syncagent/agent/convert"
+	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/cmd/syncagent/internal/writer"
 )
 
 // stream is an input that is no directory. An import reads it once to check it, and again to write it.
@@ -25,13 +26,13 @@ type stream struct {
 }
 
 // openStream opens a file, a pipe or standard input.
-func openStream(env *cli.Env, name string, o *importOptions) (writer.Input, error) {
+func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, error) {
 	from, err := env.Open("input", name)
 	if err != nil {
-		return writer.Input{}, err
+		return importer.Input{}, err
 	}
-	s := &stream{env: env, format: o.format, private: privateMode(name), hidden: o.inPrivateDir(name), preview: o.DryRun || o.Diff}
-	in := writer.Input{Read: s.read, Names: s.readAhead, Check: s.check, Close: from.Close}
+	s := &stream{env: env, format: o.format, private: privateMode(name), hidden: o.inPrivateDir(name), preview: o.DryRun}
+	in := importer.Input{Read: s.read, Names: s.readAhead, Check: s.check, Close: from.Close}
 	file, seeks := from.(io.ReadSeeker)
 	if seeks {
 		s.file = file
@@ -62,7 +63,7 @@ func (s *stream) open(again bool) (*convert.Stream, error) {
 	endless := api.Errorf("held", "the input is a pipe, and its format has no end marker: if it breaks off, --delete removes all other values").
 		WithHint("write it to a file first, or pipe a tar file, as from `syncagent export PREFIX - --format tar`; to take the risk, add --trust-pipe")
 	if !s.preview {
-		return nil, writer.Unchanged(endless)
+		return nil, batch.Unchanged(endless)
 	}
 	s.env.Warn("%s", endless.Message)
 	s.env.Hint("%s", endless.Hint)
@@ -70,7 +71,7 @@ func (s *stream) open(again bool) (*convert.Stream, error) {
 	return values, nil
 }
 
-// read implements writer.Input.Read.
+// read implements importer.Input.Read.
 func (s *stream) read(fn func(*convert.Value) error) error {
 	values, err := s.open(false)
 	if err != nil {
@@ -89,7 +90,7 @@ func (s *stream) marking(fn func(*convert.Value) error) func(*convert.Value) err
 	}
 }
 
-// readAhead implements writer.Input.Names.
+// readAhead implements importer.Input.Names.
 func (s *stream) readAhead(fn func(*convert.Value) error) error {
 	values, err := s.open(true)
 	if err == nil {
@@ -98,7 +99,7 @@ func (s *stream) readAhead(fn func(*convert.Value) error) error {
 	return s.unlessFull(err)
 }
 
-// check implements writer.Input.Check.
+// check implements importer.Input.Check.
 func (s *stream) check(fn func(*convert.Value) error) error {
 	values, err := s.open(true)
 	if err == nil && (!values.Whole || values.Secrets || s.private != 0) { // private values may be refused
@@ -110,7 +111,7 @@ func (s *stream) check(fn func(*convert.Value) error) error {
 // unlessFull returns err, unless its cause is that the pipe could not be kept. The readers of formats report that as an invalid input.
 func (s *stream) unlessFull(err error) error {
 	if err != nil && s.pipe != nil && s.pipe.isFull() {
-		return writer.ErrNoRoom
+		return importer.ErrNoRoom
 	}
 	return err
 }

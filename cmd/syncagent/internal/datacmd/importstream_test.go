@@ -14,9 +14,9 @@ import (
 	"testing/iotest"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/testkit"
 )
 
@@ -155,7 +155,7 @@ func TestPipeWithoutRoomIsStillRead(t *testing.T) {
 	t.Setenv("TMPDIR", "/nonexistent")
 	const size = maxInMemory + 1<<20
 	k := &keptPipe{from: io.LimitReader(repeated('a'), size)}
-	if _, err := io.Copy(io.Discard, k.reader(true)); !errors.Is(err, writer.ErrNoRoom) {
+	if _, err := io.Copy(io.Discard, k.reader(true)); !errors.Is(err, importer.ErrNoRoom) {
 		t.Errorf("reading ahead: %v", err)
 	}
 	if n, err := io.Copy(io.Discard, k.reader(false)); n != size || err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/agent/importer"
 )
 
 // How many bytes of a pipe stay in memory.
@@ -67,7 +67,7 @@ func (u unread) Read(b []byte) (n int, err error) {
 	case k.err != nil:
 		return 0, k.err
 	case u.keep && k.isFull():
-		return 0, writer.ErrNoRoom
+		return 0, importer.ErrNoRoom
 	}
 	n, k.err = k.from.Read(b)
 	if u.keep {
@@ -92,7 +92,7 @@ func (k *keptPipe) spill() error {
 		}
 	}
 	if k.size+int64(k.restSize) > k.room {
-		return writer.ErrNoRoom
+		return importer.ErrNoRoom
 	}
 	data := slices.Concat(k.rest...)
 	k.encrypting.XORKeyStream(data, data)

@@ -11,8 +11,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
-	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/internal/record"
 )
 
@@ -129,7 +129,7 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 func withMember(policy *acl.Signed, host acl.Identity, group string) (*acl.File, error) {
 	text, err := acl.Admit(policy.Text, host.String(), group)
 	if err == nil {
-		text, err = aclcmd.AsMember(text, host)
+		text, err = policyedit.AsMember(text, host)
 	}
 	if err != nil {
 		return nil, err

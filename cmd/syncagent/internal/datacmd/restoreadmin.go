@@ -13,9 +13,9 @@ import (
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
-	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
 )
@@ -43,7 +43,7 @@ func freshToken(env *cli.Env, b *backup.Backup, o restoreBackupOptions) (string,
 	}
 	me := record.KeyOf(key)
 	proven, _ := b.Policies(acl.Pin(t.Network, t.Admins))
-	t.Admins, t.Expires = admins.Keys(), time.Now().Add(hostcmd.DefaultTokenLife)
+	t.Admins, t.Expires = admins.Keys(), time.Now().Add(signing.DefaultTokenLife)
 	switch {
 	case o.newAdmin && !admins.Has(me):
 		t.Admins = []record.PublicKey{me}
@@ -51,7 +51,7 @@ func freshToken(env *cli.Env, b *backup.Backup, o restoreBackupOptions) (string,
 		return "", cli.Usagef("admin key %s: %s is no admin in the backup; its admins are %s", o.adminKey, me, acl.JoinKeys(admins.Keys(), ", ")).
 			WithHint("%s", hintNewAdmin)
 	default:
-		hostcmd.WarnUnproven(env, t.Admins, proven, me)
+		signing.WarnUnproven(env, t.Admins, proven, me)
 	}
 	return t.SignByAnyAdmin(key)
 }
@@ -63,7 +63,7 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 		return nil, err
 	}
 	admins, texts := b.Policies(pins)
-	network, err := hostcmd.NetworkOf(cfg, admins)
+	network, err := signing.NetworkOf(cfg, admins)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func restoredHost(cfg config.Config, policy *acl.File, self record.PublicKey) ac
 }
 
 // warnOfOtherAdmin warns if the restored host will not trust the key of --admin-key, although it needs no signature.
-func warnOfOtherAdmin(env *cli.Env, network *hostcmd.Network, adminKey string) {
+func warnOfOtherAdmin(env *cli.Env, network *signing.Network, adminKey string) {
 	if adminKey == "" {
 		return
 	}
@@ -150,7 +150,7 @@ func warnOfOtherAdmin(env *cli.Env, network *hostcmd.Network, adminKey string) {
 }
 
 func admitted(env *cli.Env, now *acl.Signed, host acl.Identity, group string) ([]byte, error) {
-	text, err := aclcmd.AdmitText(env, now, host, group)
+	text, err := policyedit.AdmitText(env, now, host, group)
 	if err == nil && text == nil {
 		err = api.Errorf(api.CodeDenied, "the backup's policy names this host, but does not let it replicate").
 			WithHint("add it to a group with the peer operation: --group @NAME")
@@ -187,7 +187,7 @@ func takeOver(env *cli.Env, text []byte, now *acl.Signed, texts []*acl.Signed) (
 
 // nextSerial is also above the serial of the join token, because this host accepts no older policy.
 func nextSerial(env *cli.Env, cfg config.Config, now *acl.Signed) uint64 {
-	t, err := hostcmd.LoadToken(cfg)
+	t, err := signing.LoadToken(cfg)
 	if err != nil || t.PolicySerial <= now.Serial {
 		return now.Serial + 1
 	}

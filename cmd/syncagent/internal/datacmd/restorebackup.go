@@ -18,9 +18,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
 	"syncagent/agent/keys"
-	"syncagent/cmd/syncagent/internal/aclcmd"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
@@ -51,7 +51,7 @@ the loss of all hosts: if one is left, a new host gets everything from it.`,
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
 	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
 	cmd.Flags().BoolVar(&o.newAdmin, "new-admin", false, "the backup is older than the admin key: trust that key alone, and sign the backup's policy with it")
-	cmd.Flags().StringVar(&o.group, "group", aclcmd.DefaultGroup, "`@NAME` of the group to add this host to")
+	cmd.Flags().StringVar(&o.group, "group", policyedit.DefaultGroup, "`@NAME` of the group to add this host to")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "restore even if this host does not keep all values of the backup")
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that does not cover all values")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")
@@ -246,7 +246,7 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 	env.Show(map[string]any{
 		"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest), "left_out": omittedJSON(b.Omitted()),
 	}, func() {
-		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
+		env.Note("%d entries restored; next: %s", got.Stats.Entries, systemd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
 	})
 	return incomplete
 }

@@ -11,6 +11,6 @@ import (
 
 // run runs a command line of a program that has only the commands under test.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	add := func(env *cli.Env, root *cobra.Command) { root.AddCommand(Import(env)) }
+	add := func(env *cli.Env, root *cobra.Command) { root.AddCommand(Import(env, nil)) }
 	return cli.Program{AddCommands: add}.Run(ctx, args, stdin, stdout, stderr)
 }

@@ -14,16 +14,13 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 )
 
-// How long hosts have to confirm without --timeout.
-const (
-	eraseWait  = 2 * time.Minute
-	dryRunWait = 5 * time.Second
-)
+// dryRunWait replaces signing.EraseWait in a dry run.
+const dryRunWait = 5 * time.Second
 
 type options struct {
 	recursive, dryRun, yes, force bool
@@ -58,7 +55,7 @@ It skips ephemeral hosts that have stopped, and names them.`,
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "sign nothing: list the versions, or check an earlier erasure")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "erase even if this host knows no version of the path")
-	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	signing.AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }
 
@@ -67,7 +64,7 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 	if err != nil {
 		return err
 	}
-	network, err := hostcmd.FindNetwork(ctx, env)
+	network, err := signing.FindNetwork(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -84,7 +81,7 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 			WithHint("check the spelling; if the path has left the history, add -f: its bytes may still be on the disks")
 	}
 	signs := len(p.newItems) > 0 && !o.dryRun
-	var admin *hostcmd.Admin
+	var admin *signing.Admin
 	if signs {
 		admin, err = network.Admin(o.adminKey)
 		if err != nil {
@@ -107,7 +104,7 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 			return err
 		}
 	}
-	wait := eraseWait
+	wait := signing.EraseWait
 	if o.dryRun {
 		wait = dryRunWait
 	}
@@ -160,7 +157,7 @@ func warnOfHosts(env *cli.Env, hosts []*apiv1.ErasureHost) {
 }
 
 // sign asks the user, and publishes the new items.
-func sign(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, p *plan, yes bool) error {
+func sign(ctx context.Context, env *cli.Env, admin *signing.Admin, p *plan, yes bool) error {
 	question := fmt.Sprintf("erase %s on all hosts", api.Counted(p.versions, "version"))
 	if p.versions == 0 {
 		question = "have all hosts rewrite their stores"
@@ -168,22 +165,8 @@ func sign(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, p *plan, yes 
 	if err := env.Confirm(yes, question); err != nil {
 		return err
 	}
-	published, err := Publish(ctx, env, admin, p.hlc, p.newItems)
+	published, err := admin.PublishOrders(ctx, env, p.hlc, p.newItems)
 	return withRepeatHint(err, published)
-}
-
-// Publish signs orders with the items, and hands them to the agent. It reports whether the agent has accepted any.
-func Publish(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, at record.HLC, items []erasure.Item) (published bool, err error) {
-	for _, order := range erasure.Sign(admin.ID, admin.Key, at, items) {
-		// The agent answers between two rewrites of its store, which an earlier order may have caused.
-		_, err := cli.AskWithin(ctx, cmp.Or(env.Timeout, eraseWait), env.Agent().Erasures.Publish, &apiv1.PublishOrderRequest{Write: order.Append(nil)})
-		if err != nil {
-			return published, err
-		}
-		published = true
-		env.IfInterrupted("the erasure has begun, and continues", "repeat the command to complete and confirm it")
-	}
-	return published, nil
 }
 
 // withRepeatHint adds to an error that an order is in force, if one was published.

@@ -14,11 +14,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
 )
-
-// IDNewMark ends the line that `id new` prints. By it, `acl admit` knows that the key need not be a host's.
-const IDNewMark = "# from id new"
 
 type idNewOptions struct{ out string }
 
@@ -58,7 +56,7 @@ func runIDNew(_ context.Context, env *cli.Env, args []string, o idNewOptions) er
 		if name == "" {
 			fmt.Fprintln(env.Stdout, id.Key)
 		} else {
-			fmt.Fprintln(env.Stdout, id, IDNewMark)
+			fmt.Fprintln(env.Stdout, id, signing.IDNewMark)
 		}
 	})
 	return nil

@@ -13,7 +13,9 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/config"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
@@ -89,14 +91,14 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	}
 	g := newGenesis(admin, pinned)
 	signed := acl.Sign(acl.InitialPolicy(g.ID(), s.cfg.Name, record.KeyOf(identity)), g.ID(), admin)
-	_, token, err := found(&s.cfg, g, admin, signed, tokenAddresses(ctx, env, hostConfig{&s.cfg}, nil), DefaultTokenLife)
+	_, token, err := found(&s.cfg, g, admin, signed, signing.TokenAddresses(ctx, env, signing.ConfigOf(&s.cfg), nil), signing.DefaultTokenLife)
 	if err != nil {
 		return err
 	}
 	if err := userfile.Write(s.cfg.PolicyFile(), signed, 0o644); err != nil {
 		return err
 	}
-	if err := token.save(s.cfg); err != nil {
+	if err := token.Save(s.cfg); err != nil {
 		return err
 	}
 	if err := saveConfig(s.old, s.cfg); err != nil { // last: without a configuration the next init starts over
@@ -110,9 +112,9 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	if s.starts {
 		env.Note("next: run `syncagent join TOKEN --services` on every other host, with this token:")
 	} else {
-		env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
+		env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", systemd.StartCommand(s.file, s.quotedFlag()))
 	}
-	warnUnreachable(env, hostConfig{&s.cfg}, token.Bootstrap)
+	signing.WarnUnreachable(env, signing.ConfigOf(&s.cfg), token.Bootstrap)
 	showToken(env, token)
 	return nil
 }
@@ -125,24 +127,22 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	if len(safepath.Existing(cfg.IdentityFile())) == 0 && !cfg.SetsInvitation() {
 		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}
-	n, err := ownNetwork(ctx, cfg)
+	n, err := signing.OwnNetwork(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	return printToken(ctx, env, n, "", DefaultTokenLife)
+	return printToken(ctx, env, n, "", signing.DefaultTokenLife)
 }
 
 // found names a new network in a configuration. It returns the first policy, parsed, and a token with these addresses.
-func found(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey, signed []byte, addresses []string, life time.Duration) (*acl.Signed, SignedToken, error) {
+func found(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey, signed []byte, addresses []string, life time.Duration) (*acl.Signed, signing.SignedToken, error) {
 	policy, err := acl.ParseSigned(signed)
 	if err != nil {
-		return nil, SignedToken{}, err
+		return nil, signing.SignedToken{}, err
 	}
-	network := g.ID()
-	cfg.Network = network.String()
+	cfg.Network = g.ID().String()
 	pinAdmins(cfg, g.Admins)
-	admin := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: key}
-	token, err := admin.signToken(g, addresses, life)
+	token, err := signing.FirstToken(g, key, policy, addresses, life)
 	return policy, token, err
 }
 

@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
@@ -135,7 +136,7 @@ func (o *fleetOptions) plan(now time.Time) (p fleetPlan, err error) {
 		return p, cli.Usagef("the first policy has no group %s that may replicate", o.group).
 			WithHint("give --policy a file with the lines `group %s` and `%s peer`, or choose another --group", o.group, o.group)
 	}
-	p.invitation, err = InvitationTerms(o.until, o.hosts, now)
+	p.invitation, err = signing.InvitationTerms(o.until, o.hosts, now)
 	if err != nil {
 		return p, err
 	}
@@ -150,8 +151,8 @@ func (o *fleetOptions) plan(now time.Time) (p fleetPlan, err error) {
 
 // fleetPeers returns the addresses of --peer, with the default port where they have none.
 func fleetPeers(given []string) (peers []string, err error) {
-	for _, a := range trimPeers(given) {
-		if _, err := CheckPeers([]string{a}); err != nil {
+	for _, a := range signing.TrimPeers(given) {
+		if _, err := signing.CheckPeers([]string{a}); err != nil {
 			return nil, err
 		}
 		if !slices.Contains(peers, a) {
@@ -172,12 +173,12 @@ func fleetPeers(given []string) (peers []string, err error) {
 func (o *fleetOptions) readPolicy() (text []byte, file *acl.File, err error) {
 	text = []byte(acl.FleetPolicy)
 	if o.policy != "" {
-		text, err = ReadPolicy(o.policy)
+		text, err = signing.ReadPolicy(o.policy)
 		if err != nil {
 			return nil, nil, err
 		}
 	}
-	file, err = CheckPolicy(o.policy, text)
+	file, err = signing.CheckPolicy(o.policy, text)
 	if err == nil && file.Network != (record.NetworkID{}) {
 		err = cli.Usagef("%s is the policy of network %s", o.policy, file.Network).WithHint("init makes a new network: remove the network line")
 	}
@@ -188,7 +189,7 @@ func (o *fleetOptions) readPolicy() (text []byte, file *acl.File, err error) {
 // sign fills in the settings of the network, and returns its first policy.
 func (p *fleetPlan) sign(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey) (*acl.Signed, error) {
 	signed := acl.Sign(acl.SetHeader(acl.SetCreated(p.text, time.Now()), g.ID(), 1), g.ID(), key)
-	life := DefaultTokenLife
+	life := signing.DefaultTokenLife
 	if p.secret != nil {
 		life = time.Until(p.invitation.Until)
 	}

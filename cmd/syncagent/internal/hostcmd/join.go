@@ -19,7 +19,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
@@ -56,7 +58,7 @@ admit this host. With an invitation, nobody has to; it is a secret, so pass it a
 
 // joinToken is what a host joins with: a token, and the key of an invitation or nil.
 type joinToken struct {
-	SignedToken
+	signing.SignedToken
 	invitation ed25519.PrivateKey
 
 	// Only the file of a fleet has these.
@@ -79,7 +81,7 @@ func joinNetwork(env *cli.Env, args []string, o joinOptions) error {
 	if err != nil {
 		return err
 	}
-	o.peers = mergePeers(t.peers, trimPeers(o.peers))
+	o.peers = mergePeers(t.peers, signing.TrimPeers(o.peers))
 	if t.invitation != nil { // nodes of Kubernetes may have longer names; the policy tells invited hosts apart by their keys
 		o.name = o.name[:min(len(o.name), acl.MaxAlias)]
 	}
@@ -150,7 +152,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 			return cli.ReadFailure("policy", cfg.PolicyFile(), err)
 		}
 	}
-	if err := t.save(cfg); err != nil {
+	if err := t.Save(cfg); err != nil {
 		return err
 	}
 	if _, err := saveInvitation(cfg, t.invitation); err != nil {
@@ -164,7 +166,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 	if err := saveConfig(s.old, cfg); err != nil {
 		return err
 	}
-	if len(cfg.Bootstrap) == 0 || !s.private && !anyRemote(cfg.Bootstrap) {
+	if len(cfg.Bootstrap) == 0 || !s.private && !signing.AnyRemote(cfg.Bootstrap) {
 		env.Warn("the token has no address of another host, so this one finds nobody")
 		env.Hint("name a host that runs an agent: syncagent join TOKEN%s --peer HOST:PORT", s.quotedFlag())
 	}
@@ -180,7 +182,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 	if s.starts {
 		env.Note("%s", admission)
 	} else {
-		env.Note("next: run `%s`; %s", StartCommand(s.file, s.quotedFlag()), admission)
+		env.Note("next: run `%s`; %s", systemd.StartCommand(s.file, s.quotedFlag()), admission)
 	}
 	showIdentity(env, id)
 	return nil
@@ -203,7 +205,7 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 	case err != nil:
 		return err
 	}
-	known, noToken := LoadToken(old)
+	known, noToken := signing.LoadToken(old)
 	if known != nil && t.Expires.After(known.Expires) { // hosts may have moved since the other one
 		cfg.Bootstrap = mergePeers(cfg.Bootstrap, t.Bootstrap)
 	}
@@ -248,7 +250,7 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 		env.Hint("to give any host a group: syncagent acl admit NAME --group @GROUP")
 	}
 	if noToken != nil {
-		if err := t.save(cfg); err != nil {
+		if err := t.Save(cfg); err != nil {
 			return err
 		}
 		change("%s was missing or invalid: replaced it by this token", cfg.TokenFile())

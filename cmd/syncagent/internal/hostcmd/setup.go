@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/services"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs"
 	"syncagent/internal/record"
@@ -141,15 +142,6 @@ func (l layout) quotedFlag() string {
 	return " --config " + shell.Quote(l.file)
 }
 
-// StartCommand returns the command line that starts the agent with a configuration file. It prefers the service, whose user could not
-// open the files of an agent that root ran by hand.
-func StartCommand(file, quotedFlag string) string {
-	if systemd.Agent.Reads(file) {
-		return systemd.Agent.Prepare() + "systemctl enable --now syncagent"
-	}
-	return "syncagent agent" + quotedFlag
-}
-
 // setup is a host on its way into a network.
 type setup struct {
 	layout
@@ -209,7 +201,7 @@ func (s *setup) newConfig(o setupOptions) (config.Config, error) {
 		return cfg, cli.Usagef("name of this host: %v", err).WithHint("choose one with --name")
 	}
 	var err error
-	cfg.Listen, err = listenAddresses(trimPeers(o.listen), s.private)
+	cfg.Listen, err = listenAddresses(signing.TrimPeers(o.listen), s.private)
 	if err != nil {
 		return cfg, err
 	}

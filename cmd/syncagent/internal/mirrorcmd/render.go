@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/foreignconfig"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/internal/filemode"
 	"syncagent/internal/ioerr"
@@ -141,7 +142,7 @@ func checkSource(t *config.TemplateConfig) error {
 
 // printPeerTemplates prints the configuration of another program as that of the agent.
 func printPeerTemplates(env *cli.Env, file string) error {
-	text, err := config.PeerTemplates(file)
+	text, err := foreignconfig.Templates(file)
 	if _, unread := errors.AsType[*fs.PathError](err); unread {
 		return cli.ReadFailure("file", file, err)
 	}

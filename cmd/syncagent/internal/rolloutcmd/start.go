@@ -13,6 +13,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/importer"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
@@ -25,7 +26,7 @@ type startOptions struct {
 	stepOptions
 	from    string
 	dryRun  bool
-	input   writer.ImportOptions
+	input   importer.Options
 	preview valuediff.Options
 }
 
@@ -51,7 +52,7 @@ all hosts get their old files again, and the exit code is 6.`,
 	cli.DurationVar(f, &o.Timeout, "step-timeout", "time limit `D` for each step")
 	f.BoolVar(&o.input.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
-	o.input.AddMakePrivateFlag(cmd)
+	writer.AddMakePrivateFlag(cmd, &o.input)
 	o.preview.AddFlags(cmd)
 	o.addFlags(cmd)
 	cli.GroupFlags(cmd, "a preview", "dry-run", "diff", "reveal")
@@ -89,7 +90,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return err
 	}
 	o.input.DryRun = o.dryRun || o.preview.Diff
-	found, err := writer.ChangesFrom(ctx, env, agent, prefix, o.from, o.input)
+	found, err := importer.ChangesFrom(ctx, writer.SessionOf(env, agent), prefix, o.from, o.input)
 	if err != nil {
 		return o.explain(err, prefix)
 	}
@@ -164,7 +165,7 @@ func checkNamedHosts(ctx context.Context, env *cli.Env, steps []string) error {
 	return nil
 }
 
-func printDiffs(ctx context.Context, printer valuediff.Printer, changes writer.Changes) (err error) {
+func printDiffs(ctx context.Context, printer valuediff.Printer, changes importer.Changes) (err error) {
 	for _, c := range changes.List {
 		printer := printer.Hiding(changes.Secret(c))
 		if c.Remove {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
 	"syncagent/internal/atomicfile"
@@ -129,13 +128,6 @@ func IsRegular(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && info.Mode().IsRegular()
 }
-
-// Umask returns the file mode creation mask of this process. The only way to read it is to set it, so it is read once.
-var Umask = sync.OnceValue(func() uint32 {
-	mask := syscall.Umask(0o077)
-	syscall.Umask(mask)
-	return uint32(mask)
-})
 
 // ExpandHome replaces a ~ at the beginning of a file's name by the caller's home directory.
 func ExpandHome(name string) string {

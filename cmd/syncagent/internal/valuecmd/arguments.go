@@ -11,9 +11,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
+	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
 	"syncagent/internal/shell"
@@ -78,7 +78,7 @@ func valueOf(env *cli.Env, arg string) (small []byte, large io.Reader, mode fs.F
 	} else if arg != "-" {
 		from = strings.NewReader(arg)
 	}
-	small, large, err = writer.ReadValue(from)
+	small, large, err = batch.ReadValue(from)
 	switch {
 	case err != nil && isFile:
 		err = cli.ReadFailure("value file", name, err)

@@ -15,8 +15,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
+	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 	"syncagent/internal/usertext"
@@ -148,7 +149,7 @@ func parseBatchLine(line []byte) (op *apiv1.Op, path string, size int, err error
 		if l.Value != nil || l.ValueBase64 != nil || (l.Mode != nil && *l.Mode != "") || l.TTL != nil || l.Expires != nil || l.IfAbsent {
 			return nil, "", 0, cli.Usagef("a delete has no value, mode, ttl, expires or if_absent")
 		}
-		op := writer.DeleteOp(l.Path)
+		op := batch.DeleteOp(l.Path)
 		op.GetDelete().IfVersion = orEmpty(l.IfVersion)
 		return op, l.Path, len(l.Path), nil
 	}

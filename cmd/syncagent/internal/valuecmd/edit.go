@@ -10,6 +10,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/writer"
@@ -126,12 +127,12 @@ func saveDraft(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 		put = putLike(path, replaced)
 		put.IfVersion = replaced.GetVersion()
 	}
-	small, large, err := writer.ReadValue(file)
+	small, large, err := batch.ReadValue(file)
 	if err != nil {
 		return err
 	}
 	put.Value = small
-	done, err := w.Write(ctx, writer.PutOps(put), large)
+	done, err := w.Write(ctx, batch.PutOps(put), large)
 	if api.CodeOf(err) == api.CodePrecondition {
 		return api.Errorf(api.CodePrecondition, "%s has changed while you were editing it, so nothing was written", path).
 			WithHint("`syncagent diff %s` shows the other change", shell.Quote(path))

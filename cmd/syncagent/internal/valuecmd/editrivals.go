@@ -36,9 +36,9 @@ func (e edited) warnOfRivals(ctx context.Context, env *cli.Env, w *writer.Writer
 	doubt := cmp.Or(behind, awaited, err)
 	switch {
 	case winner != nil:
-		env.Warn("%s does not have your text: a later write by %s has replaced it", e.path, cli.AuthorOf(winner))
+		env.Warn("%s does not have your text: a later write by %s has replaced it", e.path, api.AuthorOf(winner))
 	case loser != nil:
-		env.Warn("your edit of %s has replaced a write by %s that it had not seen", e.path, cli.AuthorOf(loser))
+		env.Warn("your edit of %s has replaced a write by %s that it had not seen", e.path, api.AuthorOf(loser))
 	case doubt != nil:
 		env.Warn("cannot tell whether other writes have changed %s: %v", e.path, api.ErrorOf(doubt))
 	default:

@@ -188,7 +188,7 @@ func (l *listing) details(e *apiv1.Entry) []string {
 	if e.Mode != nil {
 		mode = fmt.Sprintf("%04o", e.GetMode())
 	}
-	return []string{mode, strconv.FormatInt(e.GetSize(), 10), cli.TimeOf(e.GetHlc()), cli.AuthorOf(e)}
+	return []string{mode, strconv.FormatInt(e.GetSize(), 10), cli.TimeOf(e.GetHlc()), api.AuthorOf(e)}
 }
 
 func countPaths(ctx context.Context, env *cli.Env, words []string) error {

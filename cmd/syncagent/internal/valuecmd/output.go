@@ -49,17 +49,17 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	}
 	last := r.GetEntries()[0]
 	if last.GetExpires() != nil {
-		return e.WithHint("it expired at %s; %s wrote it at %s", last.GetExpires().AsTime().Format(time.RFC3339), cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+		return e.WithHint("it expired at %s; %s wrote it at %s", last.GetExpires().AsTime().Format(time.RFC3339), api.AuthorOf(last), cli.TimeOf(last.GetHlc()))
 	}
 	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetErased) {
-		return e.WithHint("%s deleted it at %s, and its last value was erased", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+		return e.WithHint("%s deleted it at %s, and its last value was erased", api.AuthorOf(last), cli.TimeOf(last.GetHlc()))
 	}
 	hlc, err := record.ParseHLC(last.GetHlc())
 	if err != nil {
 		return e
 	}
 	before := cli.FormatAt(hlc.Time().Add(-time.Millisecond))
-	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
+	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", api.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
 }
 
 // valueText returns the value of an entry on one line. Words in parentheses stand for a value that the entry does not have.

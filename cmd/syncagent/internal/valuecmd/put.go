@@ -15,6 +15,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
@@ -105,7 +106,7 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 		}
 		takeMode(ctx, env, r, mode)
 	}
-	done, err := w.Write(ctx, writer.PutOps(r), large)
+	done, err := w.Write(ctx, batch.PutOps(r), large)
 	if err != nil {
 		return err
 	}

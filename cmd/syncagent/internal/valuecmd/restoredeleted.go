@@ -118,7 +118,7 @@ func (r *restorer) confirmUndo(ctx context.Context, prefix string) (map[string]*
 	slices.Reverse(commands)
 	list := ""
 	for _, c := range commands[:min(len(commands), deletesNamed)] {
-		list += fmt.Sprintf("\n  %s  %s deleted %s", cli.ExactTimeOf(c.first.GetHlc()), cli.AuthorOf(c.first), c.path)
+		list += fmt.Sprintf("\n  %s  %s deleted %s", cli.ExactTimeOf(c.first.GetHlc()), api.AuthorOf(c.first), c.path)
 		if c.undone > 1 {
 			list += fmt.Sprintf(" and %d more", c.undone-1)
 		}

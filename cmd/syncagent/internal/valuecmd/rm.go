@@ -12,6 +12,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
@@ -132,7 +133,7 @@ func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 	}
 	switch code := api.CodeOf(err); {
 	case unconditional && (code == api.CodeDenied || code == api.CodeNotArrived): // it may be there
-		done, err = w.Write(ctx, []*apiv1.Op{writer.DeleteOp(path)}, nil)
+		done, err = w.Write(ctx, []*apiv1.Op{batch.DeleteOp(path)}, nil)
 	case o.force && code == api.CodeNotFound && w.Waits():
 		return expectAbsent(ctx, env, w, path, unconditional)
 	case code == api.CodeNotArrived:
@@ -162,7 +163,7 @@ func expectAbsent(ctx context.Context, env *cli.Env, w *writer.Writer, path stri
 	if !mayWrite {
 		return nil
 	}
-	_, err = w.Write(ctx, []*apiv1.Op{writer.DeleteOp(path)}, nil)
+	_, err = w.Write(ctx, []*apiv1.Op{batch.DeleteOp(path)}, nil)
 	return err
 }
 
@@ -179,9 +180,9 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 	if err != nil {
 		return err
 	}
-	var paths writer.Spool // those that the user confirms: a path that is added in the meantime stays
+	var paths batch.Spool // those that the user confirms: a path that is added in the meantime stays
 	defer paths.Close()
-	own := writer.OwnBelow(prefix)
+	own := batch.OwnBelow(prefix)
 	err = listTree(ctx, env, prefix, own, &paths)
 	if err == nil && paths.Count == 0 && o.force && !o.dryRun && w.Waits() { // other hosts may have values that this one has not heard of
 		if err := w.CatchUp(ctx, prefix); err != nil {
@@ -214,7 +215,7 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 }
 
 // listTree adds the paths at and below a prefix to a spool. It fails unless this host knows all of them.
-func listTree(ctx context.Context, env *cli.Env, prefix string, own *writer.Own, paths *writer.Spool) error {
+func listTree(ctx context.Context, env *cli.Env, prefix string, own *batch.Own, paths *batch.Spool) error {
 	bar := env.NewProgress("listing", "paths")
 	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckExcept: own.Prefixes()}
 	judge := func(gaps *apiv1.Gaps) error {
@@ -222,7 +223,7 @@ func listTree(ctx context.Context, env *cli.Env, prefix string, own *writer.Own,
 			paths.Add(path)
 			gaps.NotArrived--
 		}
-		return writer.CannotDelete(prefix, gaps)
+		return batch.CannotDelete(prefix, gaps)
 	}
 	_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		bar.Step()
@@ -241,7 +242,7 @@ const (
 )
 
 // removeAll deletes paths. A path that was deleted meanwhile is no error.
-func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *writer.Spool) error {
+func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *batch.Spool) error {
 	var bar *cli.Progress
 	if !env.Stdout.IsTerminal() { // there each write prints a line
 		bar = env.NewProgress("deleting", "paths")
@@ -251,7 +252,7 @@ func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *write
 		printWrite(env, r, fmt.Sprintf("%d of %d paths deleted", w.Written, paths.Count))
 		bar.Set(w.Written, paths.Count)
 	}
-	remove := func(path string) error { return w.Add(ctx, path, 0, writer.DeleteOp(path)) }
+	remove := func(path string) error { return w.Add(ctx, path, 0, batch.DeleteOp(path)) }
 	var err error
 	if network, known := networkForOrder(ctx, env, paths); known {
 		err = inOrderOfStore(network, paths, sortedPaths, remove)
@@ -265,7 +266,7 @@ func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *write
 }
 
 // networkForOrder returns the network of the agent if there are so many paths that their order matters. Without it deletes take longer.
-func networkForOrder(ctx context.Context, env *cli.Env, paths *writer.Spool) (network record.NetworkID, known bool) {
+func networkForOrder(ctx context.Context, env *cli.Env, paths *batch.Spool) (network record.NetworkID, known bool) {
 	if paths.Count <= manyPaths {
 		return network, false
 	}
@@ -282,7 +283,7 @@ func networkForOrder(ctx context.Context, env *cli.Env, paths *writer.Spool) (ne
 // inOrderOfStore calls fn for paths in the order in which the agents of a network read them: by their keys, from the highest down. Then an
 // agent steps from each path to the next, and reads each block of its disk once. Keys are hashes, so equal ranges of them have about as many
 // paths: each pass over the spool sorts one range of about perPass paths.
-func inOrderOfStore(network record.NetworkID, paths *writer.Spool, perPass int, fn func(path string) error) error {
+func inOrderOfStore(network record.NetworkID, paths *batch.Spool, perPass int, fn func(path string) error) error {
 	type keyed struct {
 		key  record.Tag
 		path string

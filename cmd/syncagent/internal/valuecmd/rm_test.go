@@ -13,6 +13,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
@@ -22,7 +23,7 @@ import (
 func TestManyPathsAreDeletedInTheOrderOfTheStore(t *testing.T) {
 	t.Parallel()
 	network := record.NetworkID{1}
-	var listed writer.Spool
+	var listed batch.Spool
 	for i := range 1000 {
 		listed.Add(fmt.Sprint("/", i))
 	}

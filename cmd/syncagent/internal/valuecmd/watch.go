@@ -112,9 +112,9 @@ func eventText(e *apiv1.Event) string {
 	name, entry := api.EventName(e.GetType()), e.GetEntry()
 	switch e.GetType() {
 	case apiv1.EventType_EVENT_TYPE_PUT:
-		return fmt.Sprintf("%-6s %s  %d bytes  %s", name, entry.GetPath(), entry.GetSize(), cli.AuthorOf(entry))
+		return fmt.Sprintf("%-6s %s  %d bytes  %s", name, entry.GetPath(), entry.GetSize(), api.AuthorOf(entry))
 	case apiv1.EventType_EVENT_TYPE_DELETE:
-		return fmt.Sprintf("%-6s %s  %s", name, entry.GetPath(), cli.AuthorOf(entry))
+		return fmt.Sprintf("%-6s %s  %s", name, entry.GetPath(), api.AuthorOf(entry))
 	default:
 		return name
 	}

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/filemode"
 )
@@ -122,6 +123,24 @@ func (p Printer) newest(ctx context.Context, path string) (Side, error) {
 		return Side{}, err
 	}
 	return p.Stored(ctx, e)
+}
+
+// Differ returns the importer.Differ that prints with these options, or nil without --diff.
+func (o *Options) Differ(env *cli.Env) importer.Differ {
+	if !o.Diff {
+		return nil
+	}
+	return differ{o.Printer(env)}
+}
+
+type differ struct{ printer Printer }
+
+func (d differ) Put(ctx context.Context, path string, content io.Reader, mode *uint32, secret bool) (bool, error) {
+	return d.printer.Put(ctx, Put{Path: path, Content: content, Mode: mode, Secret: secret})
+}
+
+func (d differ) Delete(ctx context.Context, path string, secret bool) error {
+	return d.printer.Hiding(secret).Delete(ctx, path)
 }
 
 // LastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"syncagent/agent/api"
+	"syncagent/agent/batch"
 )
 
 // Plan notes a path that the command would write without --dry-run.
@@ -20,7 +21,7 @@ func (w *Writer) CheckRights(ctx context.Context, paths ...string) error {
 // only read is right as it is.
 func (w *Writer) warnIfDenied(ctx context.Context) error {
 	defer w.planned.Close()
-	err := w.planned.eachChunk(maxBatchPaths, func(paths []string) error { return w.CheckRights(ctx, paths...) })
+	err := w.planned.EachChunk(batch.MaxPaths, func(paths []string) error { return w.CheckRights(ctx, paths...) })
 	if api.CodeOf(err) != api.CodeDenied {
 		return err
 	}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
+	"maps"
 	"path"
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/internal/record"
 )
 
@@ -16,7 +19,7 @@ import (
 
 // expected is versions that --wait is for: either the writes of this command, or versions that were there already.
 type expected struct {
-	lines   Spool           // "VERSION PATH"; the paths of one write follow each other
+	lines   batch.Spool     // "VERSION PATH"; the paths of one write follow each other
 	writes  map[string]bool // the versions of this command's writes, without an index
 	deletes int             // so many of the last lines are deletes that were there already
 }
@@ -44,7 +47,7 @@ func (e *expected) addWrite(version string, ops []*apiv1.Op) {
 // parts returns how often eachPart calls its function.
 func (e *expected) parts() int {
 	if e.found() {
-		return (e.lines.Count + maxBatchPaths - 1) / maxBatchPaths
+		return (e.lines.Count + batch.MaxPaths - 1) / batch.MaxPaths
 	}
 	return len(e.writes)
 }
@@ -55,7 +58,7 @@ func (e *expected) eachPart(fn func([]pathVersion) error) error {
 	err := e.lines.Each(func(line string) error {
 		var next pathVersion
 		next.version, next.path, _ = strings.Cut(line, " ")
-		full := e.found() && len(part) == maxBatchPaths
+		full := e.found() && len(part) == batch.MaxPaths
 		otherWrite := !e.found() && len(part) > 0 && part[0].write() != next.write()
 		if full || otherWrite {
 			if err := fn(part); err != nil {
@@ -75,14 +78,17 @@ func (e *expected) eachPart(fn func([]pathVersion) error) error {
 // Waits reports whether Await will wait for other hosts.
 func (w *Writer) Waits() bool { return w.wait != nil && !w.DryRun }
 
-// isOwn reports whether a command with --wait has written a version.
-func (w *Writer) isOwn(version string) bool {
+// Writes returns the versions of the writes of a command with --wait.
+func (w *Writer) Writes() iter.Seq[string] { return maps.Keys(w.own.writes) }
+
+// IsOwn reports whether a command with --wait has written a version.
+func (w *Writer) IsOwn(version string) bool {
 	return w.own.writes[pathVersion{version: version}.write()]
 }
 
 // Expect makes Await wait for a version that the command need not write, because the path has it already.
 func (w *Writer) Expect(path, version string) {
-	if w.Waits() && !w.isOwn(version) {
+	if w.Waits() && !w.IsOwn(version) {
 		w.unchanged.lines.Add(version + " " + path)
 		w.widenScope(path)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 )
 
 // A value may expire between being read and being copied or deleted. The agent then refuses the whole write.
@@ -46,7 +46,7 @@ func (w *Writer) sendUnexpired(ctx context.Context, ops []*apiv1.Op, expiries Ex
 		_, err := w.send(ctx, ops, nil, complete)
 		now := time.Now()
 		someExpired := slices.ContainsFunc(slices.Collect(maps.Values(expiries)), now.After)
-		if !Overtaken(err) || !someExpired {
+		if !batch.Overtaken(err) || !someExpired {
 			return err
 		}
 		horizon := now.Add(min(2*now.Sub(began), time.Second))
@@ -57,14 +57,4 @@ func (w *Writer) sendUnexpired(ctx context.Context, ops []*apiv1.Op, expiries Ex
 		maps.DeleteFunc(expiries, func(_ *apiv1.Op, expires time.Time) bool { return expires.Before(horizon) })
 	}
 	return nil
-}
-
-// Overtaken reports whether the agent has refused a write in a way that an expiry or another write in the meantime can explain.
-func Overtaken(err error) bool {
-	return slices.Contains([]api.Code{api.CodeBadRequest, api.CodePrecondition, api.CodeNotFound}, api.CodeOf(err))
-}
-
-// ExpiredMeanwhile reports whether the agent has refused a put because its expiry has passed.
-func ExpiredMeanwhile(put *apiv1.PutRequest, err error) bool {
-	return put.GetExpires() != nil && time.Now().After(put.GetExpires().AsTime()) && Overtaken(err)
 }

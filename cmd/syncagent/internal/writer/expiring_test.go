@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 )
@@ -41,7 +42,7 @@ func TestChangesOfExpiredValuesAreLeftOut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ops := []*apiv1.Op{DeleteOp("/gone"), DeleteOp("/later"), DeleteOp("/never")}
+		ops := []*apiv1.Op{batch.DeleteOp("/gone"), batch.DeleteOp("/later"), batch.DeleteOp("/never")}
 		err = w.BatchUntil(t.Context(), ops, Expiries{ops[0]: time.Now().Add(c.lives), ops[1]: time.Now().Add(time.Hour)})
 		if api.CodeOf(err) != c.code || w.Written != c.written {
 			t.Errorf("a value that lives for %s: %d written, %v", c.lives, w.Written, err)

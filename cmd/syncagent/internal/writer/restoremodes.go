@@ -5,32 +5,33 @@ import (
 	"fmt"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/internal/filemode"
 )
 
 // RestoredModes finds the values that a restore leaves with another mode than they had. The agent never widens a mode for a restore,
 // because somebody may have made the value private on purpose. The zero value is ready.
-type RestoredModes struct{ restored repairs }
+type RestoredModes struct{ restored batch.Repairs }
 
 // Add notes an earlier version that is restored.
 func (m *RestoredModes) Add(old *apiv1.Entry) {
-	m.restored.add(repair{mode: old.GetMode(), empty: old.GetSize() == 0}, old.GetPath())
+	m.restored.Add(batch.Repair{Mode: old.GetMode(), Empty: old.GetSize() == 0}, old.GetPath())
 }
 
 // WarnOfModes follows the last write of a restore at and below a prefix. It names the paths whose mode has not returned, with the
 // commands that set it, and reports whether there are any. A dry run gets no commands: they would expose the present values.
 func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredModes) (some bool) {
-	var named namedPaths
-	var left repairs
-	defer left.close()
-	defer m.restored.close()
-	err := m.restored.each(maxBatchPaths, func(r repair, paths []string) error {
+	var named batch.Named
+	var left batch.Repairs
+	defer left.Close()
+	defer m.restored.Close()
+	err := m.restored.Each(batch.MaxPaths, func(r batch.Repair, paths []string) error {
 		_, err := w.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Paths: paths}, func(e *apiv1.Entry) error {
 			now := e.GetMode()
-			wouldReturn := w.DryRun && !filemode.Widens(uint16(now), uint16(r.mode))
-			if now != r.mode && !wouldReturn {
-				named.add(fmt.Sprintf("%s (%s, was %s)", e.GetPath(), modeText(now), modeText(r.mode)))
-				left.add(r, e.GetPath())
+			wouldReturn := w.DryRun && !filemode.Widens(uint16(now), uint16(r.Mode))
+			if now != r.Mode && !wouldReturn {
+				named.Add(fmt.Sprintf("%s (%s, was %s)", e.GetPath(), batch.ModeText(now), batch.ModeText(r.Mode)))
+				left.Add(r, e.GetPath())
 			}
 			return nil
 		})
@@ -39,13 +40,13 @@ func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredMode
 	if err != nil {
 		w.env.Warn("cannot tell whether the earlier modes return: %v", err)
 	}
-	if named.count == 0 {
+	if named.Count == 0 {
 		return false
 	}
 	w.env.Warn("a restore never widens a mode, so these values keep their present one: %s", named)
 	if !w.DryRun {
 		w.env.Hint("if applications need the earlier modes, this sets them:")
-		left.print(w.env, w.putsAgain)
+		left.Print(w.env, w.flags().PutsAgain)
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 )
@@ -64,7 +65,7 @@ func (a *awaiting) mayMirror(ctx context.Context, e *expected) bool {
 	switch {
 	case a.mirrored || e.lines.Count == 1:
 		return a.mirrored
-	case e.lines.Count < maxBatchPaths:
+	case e.lines.Count < batch.MaxPaths:
 		return true
 	}
 	fleet, _ := cli.Ask(ctx, a.env, a.agent.Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(lookTime)}) // without an answer, all may
@@ -124,23 +125,23 @@ func (a *awaiting) hiddenFromAgent(ctx context.Context, denied []string) ([]stri
 		return nil, othersUnknown(ctx, err)
 	}
 	var hidden []string
-	var unread namedPaths
+	var unread batch.Named
 	for _, path := range denied {
 		readers := cli.Readers(policy, path)
 		if len(readers) == 0 {
-			unread.add(path)
+			unread.Add(path)
 		}
 		if !slices.Contains(readers, a.agentID) {
 			hidden = append(hidden, path)
 		}
 	}
-	if unread.count > 0 {
+	if unread.Count > 0 {
 		return nil, errNoReader(unread)
 	}
 	return hidden, nil
 }
 
-func errNoReader(paths namedPaths) *api.Error {
+func errNoReader(paths batch.Named) *api.Error {
 	return api.Errorf(api.CodeReplicas, "stored here, but no host may read %s, so the change reaches no mirror", paths).
 		WithHint("check the path; `syncagent acl show` lists the rights. To write it anyway, leave out --wait")
 }

@@ -1,7 +1,6 @@
 package writer
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,19 +13,11 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/agent/client"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/record"
 	"syncagent/internal/shell"
-)
-
-// Limits of one request that changes many paths. They are well below those of a write (1,024 slots, 16 MiB) and of a block
-// (512 KiB), so that a request always fits.
-const (
-	maxBatchPaths     = 1000
-	maxBatchBytes     = 4 << 20   // values
-	maxBatchSlotBytes = 440 << 10 // what the paths cost in a block
 )
 
 // slotBytes returns the size of one path in a block: the entry's ID, and a tag for each of its segments.
@@ -48,11 +39,10 @@ func (o *Options) AddKeyFlag(cmd *cobra.Command) {
 type Writer struct {
 	env     *cli.Env
 	agent   *client.Client             // it signs with the key of --key
-	keyFile string                     // of --key
+	keyFlag string                     // see Options.QuotedKeyFlag
 	Written int                        // changes sent
 	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
 	DryRun  bool                       // Change prints the change instead of adding it
-	hold    bool                       // nothing is sent: a rollout takes ops
 
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
@@ -70,12 +60,12 @@ type Writer struct {
 	result    result   // of Await
 	copies    result   // with furthest: of the wait for STAGE_STORED
 	warnings  warnings
-	planned   Spool // the paths that a dry run would write
+	planned   batch.Spool // the paths that a dry run would write
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
 func New(ctx context.Context, env *cli.Env, o Options) (w *Writer, err error) {
-	w = &Writer{env: env, keyFile: o.Key}
+	w = &Writer{env: env, keyFlag: o.QuotedKeyFlag()}
 	if err := w.setWait(ctx, o); err != nil {
 		return nil, err
 	}
@@ -139,13 +129,10 @@ func (w *Writer) send(ctx context.Context, ops []*apiv1.Op, content io.Reader, c
 func (w *Writer) Restore(ctx context.Context, request *apiv1.RestoreRequest) (*apiv1.WriteResponse, error) {
 	r, err := cli.Ask(ctx, w.env, w.agent.KV.Restore, request)
 	if err == nil {
-		w.wrote(r, PutOps(&apiv1.PutRequest{Path: request.GetPath()}))
+		w.wrote(r, batch.PutOps(&apiv1.PutRequest{Path: request.GetPath()}))
 	}
 	return r, err
 }
-
-// PutOps returns the operations of a write that has one put.
-func PutOps(put *apiv1.PutRequest) []*apiv1.Op { return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}} }
 
 // Change prints a change as Announce does, and adds it to the next write. With --dry-run it only prints.
 // A put whose expiry passes before that write is left out.
@@ -171,9 +158,6 @@ func (w *Writer) NewProgress(doing, unit string) *cli.Progress {
 
 // Announce prints a change of a path, with --dry-run or --verbose.
 func (w *Writer) Announce(verb, path string) {
-	if w.hold {
-		return
-	}
 	if w.DryRun {
 		w.Plan(path)
 		fmt.Fprintf(w.env.Stdout, "%s %s\n", verb, path)
@@ -185,7 +169,7 @@ func (w *Writer) Announce(verb, path string) {
 // Add appends a change of path to a value of size bytes. If the request would become too large, it sends the earlier
 // changes first.
 func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) error {
-	full := len(w.ops) == maxBatchPaths || w.bytes+size > maxBatchBytes || w.slotBytes+slotBytes(path) > maxBatchSlotBytes
+	full := len(w.ops) == batch.MaxPaths || w.bytes+size > batch.MaxBytes || w.slotBytes+slotBytes(path) > batch.MaxSlotBytes
 	if full {
 		if err := w.Flush(ctx); err != nil {
 			return err
@@ -197,10 +181,16 @@ func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) e
 	return nil
 }
 
-// putLarge writes a value over 256 KiB, ahead of the collected changes. Last says that no further change is added.
-func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
-	return w.send(ctx, PutOps(put), content, last && len(w.ops) == 0)
+// PutLarge writes a value over 256 KiB, ahead of the collected changes. Last says that no further change is added.
+func (w *Writer) PutLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
+	return w.send(ctx, batch.PutOps(put), content, last && len(w.ops) == 0)
 }
+
+// Collected returns the changes that were not sent yet.
+func (w *Writer) Collected() []*apiv1.Op { return w.ops }
+
+// Sent returns Written.
+func (w *Writer) Sent() int { return w.Written }
 
 // Flush sends the collected changes, before further ones.
 func (w *Writer) Flush(ctx context.Context) error { return w.flush(ctx, false) }
@@ -209,7 +199,7 @@ func (w *Writer) Flush(ctx context.Context) error { return w.flush(ctx, false) }
 func (w *Writer) Finish(ctx context.Context) error { return w.flush(ctx, true) }
 
 func (w *Writer) flush(ctx context.Context, last bool) error {
-	if len(w.ops) == 0 || w.hold {
+	if len(w.ops) == 0 {
 		return nil
 	}
 	if err := w.sendUnexpired(ctx, w.ops, w.expiries, last); err != nil {
@@ -245,26 +235,4 @@ func (w *Writer) Failure(err error, done string) error {
 		w.env.Warn("%s at least %s before the interruption", done, api.Counted(w.Written, "path"))
 	}
 	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), cause).WithHint("%s", cause.Hint)
-}
-
-// DeleteOp returns a delete that also succeeds if the path is missing.
-func DeleteOp(path string) *apiv1.Op {
-	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, AllowMissing: true}}}
-}
-
-// ReadValue reads a value of up to 256 KiB. It returns a larger one as a reader that is at its beginning, and can seek to it if r can.
-func ReadValue(r io.Reader) (small []byte, large io.Reader, err error) {
-	small, err = io.ReadAll(io.LimitReader(r, record.MaxInlineValue+1))
-	if err != nil {
-		return nil, nil, fmt.Errorf("read the value: %w", err)
-	}
-	if len(small) <= record.MaxInlineValue {
-		return small, nil, nil
-	}
-	if s, ok := r.(io.Seeker); ok {
-		if _, err := s.Seek(0, io.SeekStart); err == nil { // a pipe returns an error
-			return nil, r, nil
-		}
-	}
-	return nil, io.MultiReader(bytes.NewReader(small), r), nil
 }

@@ -1,0 +1,96 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"slices"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
+	"syncagent/internal/record"
+)
+
+// covers reports whether an import can replace a path. The value at the prefix itself is never replaced.
+func (i *Importer) covers(path string) bool {
+	name := record.Relative(i.prefix, path)
+	return name != "" && i.filter.Takes(name)
+}
+
+// below calls fn for the paths of the store that an import can replace. Before that it calls judge, unless that is nil, with what the
+// list lacks.
+func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
+	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
+	if judge != nil {
+		request = i.checkedNames()
+	}
+	cursor, err := i.Agent.CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+		if i.covers(e.GetPath()) {
+			fn(e.GetPath())
+		}
+		return nil
+	})
+	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
+	return err
+}
+
+// checkedNames returns a request for the names below the prefix, and for the gaps that the patterns may select.
+func (i *Importer) checkedNames() *apiv1.ListRequest {
+	within := scopeOf(i.prefix, i.filter)
+	return &apiv1.ListRequest{Prefix: i.prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckOnly: within.only, CheckExcept: within.except}
+}
+
+// gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped.
+func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths []string, err error) {
+	if c.kept == len(c.stored) {
+		return nil, nil
+	}
+	err = i.below(ctx, nil, func(path string) {
+		if c.lacks(path) && !record.AnyCovers(skipped, path) {
+			paths = append(paths, path)
+		}
+	})
+	return paths, err
+}
+
+// deleteRest deletes the paths that are gone.
+func (i *Importer) deleteRest(ctx context.Context) error {
+	gone, err := i.gone(ctx, &i.census, i.skipped)
+	if err == nil && len(gone) > 0 {
+		err = cmp.Or(i.skipUnseen(gone), i.sendPending(ctx, false))
+		gone = slices.DeleteFunc(gone, func(path string) bool { return record.AnyCovers(i.skipped, path) }) // also a file that the agent has refused
+	}
+	if err != nil {
+		return err
+	}
+	if i.empty && len(gone) > 0 && i.stream {
+		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
+			WithHint("to delete them, use `syncagent rm -r PREFIX`")
+	}
+	if i.empty && len(gone) > 0 && !i.Yes && !i.DryRun {
+		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
+			WithHint("to delete them, add -y")
+	}
+	if err := i.checkGone(ctx, gone); err != nil {
+		return err
+	}
+	for _, path := range gone {
+		i.report.Deleted++
+		if i.Differ != nil {
+			err = i.Differ.Delete(ctx, path, i.sheltered)
+		} else {
+			err = i.Writer.Change(ctx, "delete", path, 0, batch.DeleteOp(path))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hashOf returns what an import remembers of a path.
+func hashOf(path string) [16]byte {
+	sum := sha256.Sum256([]byte(path))
+	return [16]byte(sum[:16])
+}

@@ -1,0 +1,335 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
+	"syncagent/agent/convert"
+	"syncagent/internal/filter"
+	"syncagent/internal/ioerr"
+	"syncagent/internal/record"
+)
+
+// Options say which files an Importer takes, and what it does with the other paths below its prefix.
+type Options struct {
+	Delete           bool     // delete the paths that the input lacks
+	Yes              bool     // delete them even if the directory is empty, or the input is at the wrong depth
+	DryRun           bool     // print the changes instead of writing them
+	Include, Exclude []string // patterns, as for a mirror
+	Mode             *uint32  // of all values, 0 for none; nil: that of each file
+	MakePrivate      bool     // a public value may become private
+	FollowLinks      bool     // the directory was opened that way
+	Differ           Differ   // makes the import a dry run that shows each change as a diff; may be nil
+}
+
+// Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
+// time, and only they are in memory.
+type Importer struct {
+	Options
+	Session
+	prefix   string
+	filter   *filter.Filter
+	own      *batch.Own
+	stream   bool // the input is no directory
+	collects bool // the changes are for a rollout, which can leave nothing out
+	report   importReport
+	modes    modeWarnings
+	refused  refusals
+
+	newlyPrivate newlyPrivate
+	kubelet      kubeletCopies
+	started      time.Time
+	source       string // the name of the input
+	dir          string // whose files are taken; empty: the input is a stream, or one file
+
+	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
+	bytes   int                 // of their content
+	ahead   map[string]incoming // like waits, while the modes are checked in advance; else nil
+	pending *largePut           // a large file that differs, and is written before the next change; may be nil
+	census  census              // only with --delete
+	empty   bool                // the input had no values so far
+	tools   map[string]bool     // whether the store has something below a name as tools give it to their own files
+	skipped []string            // paths that were left out; --delete keeps everything at and below them
+	links   int                 // of them, symbolic links
+	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
+	remarks map[string]remarked // what was left out because nobody misses it
+
+	intent       intent          // only with --wait
+	unwritten    unwritten       // only with --diff
+	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
+	uncounted    error           // the last reason why has could not tell
+	sheltered    bool            // a value came from a private place, so those that --diff shows as deleted may have, too
+}
+
+// importReport counts what an import did.
+type importReport struct {
+	Written   int `json:"written"`
+	Unchanged int `json:"unchanged"`
+	Deleted   int `json:"deleted"`
+	Skipped   int `json:"skipped"`
+}
+
+// New returns an Importer that writes below prefix. Source is the name of its input.
+func New(s Session, prefix string, o Options, source string) (*Importer, error) {
+	own := batch.OwnOfImport(prefix, o.Include)
+	for _, spared := range own.Prefixes() {
+		o.Exclude = append(slices.Clone(o.Exclude), filter.Exactly(record.Relative(prefix, spared), source))
+	}
+	selection, err := filter.New(o.Include, o.Exclude, prefix, source)
+	if err != nil {
+		return nil, api.Errorf("usage", "%v", err)
+	}
+	kubelet, err := newKubeletCopies(o.Include, prefix, source)
+	if err != nil {
+		return nil, api.Errorf("usage", "%v", err)
+	}
+	o.DryRun = o.DryRun || o.Differ != nil
+	i := &Importer{
+		Options: o, Session: s, prefix: prefix, filter: selection, own: own, modes: modeWarnings{}, source: source,
+		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
+		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
+		unseen: map[string]error{},
+	}
+	return i, nil
+}
+
+// Close frees the temporary files.
+func (i *Importer) Close() {
+	i.census.names.Close()
+	i.intent.values.Close()
+	i.kubelet.names.all.Close()
+}
+
+// Copy imports all values of an input.
+func (i *Importer) Copy(ctx context.Context, in Input) error {
+	i.started = time.Now()
+	i.stream = in.Count == nil
+	whole := in
+	if !i.stream {
+		i.dir = i.source
+		in = in.Within(i.filter)
+		if _, err := os.Lstat(filepath.Join(i.dir, batch.OwnPrefix)); err == nil { // the filter hides it
+			i.own.Skips(batch.OwnPrefix)
+		}
+	}
+	end := i.User.ShowProgress(in.Count)
+	defer end()
+	defer i.dropPending()
+	var err error
+	if i.Delete {
+		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, whole, gaps) }
+		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
+	}
+	if err == nil {
+		err = i.checkAhead(ctx, in)
+	}
+	if err == nil {
+		err = i.readAll(in.Read, func(v *convert.Value) error { return i.take(ctx, v) })
+	}
+	if err == nil {
+		err = i.compareBatch(ctx)
+	}
+	if err == nil && i.Delete {
+		err = i.deleteRest(ctx)
+	}
+	if err == nil {
+		err = i.sendPending(ctx, true)
+	}
+	if err == nil {
+		err = i.Writer.Finish(ctx)
+	}
+	if err == nil {
+		i.noteEnd(ctx)
+		i.warnOfCopies(ctx)
+	}
+	if err != nil || !i.Delete || i.Waiter == nil {
+		return err
+	}
+	deleted := &apiv1.ListRequest{Prefix: i.prefix, Deleted: true} // perhaps by an earlier run
+	return i.Waiter.ExpectListed(ctx, deleted, func(e *apiv1.Entry) bool { return i.covers(e.GetPath()) })
+}
+
+// take imports one value.
+func (i *Importer) take(ctx context.Context, v *convert.Value) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	i.User.Step()
+	if i.mayHide(v) {
+		i.noteUnseen(v)
+	}
+	if selected, remark := i.selects(ctx, v); !selected {
+		return i.passOver(v, remark)
+	}
+	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
+	leftOut, warning := i.keptByMirror(v, path)
+	if warning != "" {
+		i.User.Warn("%s", warning)
+	}
+	if leftOut {
+		i.skipped = append(i.skipped, path)
+		return nil
+	}
+	if err := cmp.Or(v.LeftOut, checkWritable(path)); err != nil {
+		return i.skip(path, v.Name, err)
+	}
+	if i.collects && !v.Expires.IsZero() {
+		return i.skip(path, v.Name, errors.New("it was exported with an expiry, which a rollout cannot keep; use `syncagent import`"))
+	}
+	if v.Warning != "" {
+		i.User.Warn("%s", v.Warning)
+	}
+	i.sheltered = i.sheltered || isHidden(v)
+	if i.Mode != nil {
+		v.Mode = i.Mode
+		v.Chosen = true
+	}
+	if v.Link != "" {
+		return i.link(ctx, path, v)
+	}
+	return i.put(ctx, path, v)
+}
+
+// selects reports whether a value is to be imported. Like a mirror, an import leaves out the files of version control, tools and
+// mirrors. The remark says what such a file is, if the user should know.
+func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
+	name := strings.TrimPrefix(v.Name, "/")
+	if i.own.Skips("/"+name) || !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
+		return false, ""
+	}
+	if i.leavesOutCopy(ctx, v) {
+		return false, kubeletRemark
+	}
+	tool := filter.LeftOut(name)
+	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
+	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
+		return false, "files of version control and temporary files of tools, which --include would take"
+	}
+	return v.Remark == "", v.Remark
+}
+
+// has reports whether the store has something at or below a name. If it cannot tell, it reports false, and --delete keeps what is there.
+func (i *Importer) has(ctx context.Context, name string) bool {
+	has, asked := i.tools[name]
+	if !asked {
+		path := record.Join(i.prefix, name)
+		r, err := call(ctx, i.Timeout, i.Agent.KV.Count, &apiv1.CountRequest{Prefix: path})
+		if err != nil {
+			i.skipped = append(i.skipped, path)
+			i.uncounted = err
+		}
+		has = err == nil && r.GetCount() > 0
+		i.tools[name] = has
+	}
+	return has
+}
+
+// unreadable leaves a file out, or ends the import if the whole input is invalid.
+func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
+	if errors.Is(err, convert.ErrInput) {
+		return err
+	}
+	return i.skip(path, v.Name, ioerr.Reason(err))
+}
+
+// skip reports a file that is left out. --delete keeps its path and everything below it. A rollout may leave nothing out.
+func (i *Importer) skip(path, name string, err error) error {
+	if i.collects {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	i.report.Skipped++
+	i.skipped = append(i.skipped, path)
+	if errors.Is(err, convert.ErrLink) {
+		i.links++
+	}
+	i.User.LeftOut(name, err)
+	return nil
+}
+
+// Finish prints the counts, and returns the error of the import. Err is the result of Copy.
+func (i *Importer) Finish(err error) error {
+	r := i.report
+	i.printModes() // also after an error: some of these paths may be written
+	if err != nil {
+		return err
+	}
+	i.warnOfRefusal()
+	switch {
+	case i.Differ != nil:
+		i.User.Note("nothing has changed; without --diff: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
+	case i.DryRun:
+		i.User.Note("nothing has changed; without --dry-run: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
+	default:
+		i.User.Show(r, func() { i.User.Note("%d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted) })
+	}
+	i.noteRemarks()
+	if r.Skipped == 0 {
+		return nil
+	}
+	hint := "the reasons are listed above"
+	if i.links > 0 && !i.stream {
+		hint += "\nto import what the links lead to, add --follow-links"
+	}
+	return api.Errorf("partly", "left out %s", api.Counted(r.Skipped, "file")).WithHint("%s", hint)
+}
+
+// remarked counts the files that were left out for one reason.
+type remarked struct {
+	first string
+	count int
+}
+
+func (i *Importer) addRemark(remark, name string) {
+	r := i.remarks[remark]
+	i.remarks[remark] = remarked{first: cmp.Or(r.first, name), count: r.count + 1}
+}
+
+// noteRemarks says what was left out because nobody misses it.
+func (i *Importer) noteRemarks() {
+	i.own.Note(i.User)
+	for remark, r := range i.remarks {
+		i.User.Note("left out %d %s, first %s", r.count, remark, r.first)
+	}
+}
+
+// checkWritable returns an error if a user cannot write path.
+func checkWritable(path string) error {
+	if record.Reserved(path) {
+		return errors.New("/.sys is reserved")
+	}
+	return record.CheckPath(path)
+}
+
+// ErrNoRoom means that a pipe is too long to be read twice. Input.Read still has all of it.
+var ErrNoRoom = errors.New("no room to keep the input")
+
+// Input is an open directory or stream.
+type Input struct {
+	Read    func(fn func(*convert.Value) error) error
+	Names   func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
+	Check   func(fn func(*convert.Value) error) error // Names, unless Read checks all values before the first one; only of a stream
+	Private func(fn func(*convert.Value) error) error // Read for the files that other users cannot read; only of a directory
+	Within  func(*filter.Filter) Input                // the part that a filter selects; only of a directory
+	Count   func() int                                // of files; nil: it is a stream
+	Close   func() error
+}
+
+// Directory returns the input that has the files of a directory.
+func Directory(files convert.Dir, dryRun bool) Input {
+	in := Input{Read: files.Read, Names: files.Names, Private: files.ReadPrivate, Count: files.Count, Close: files.Close}
+	in.Within = func(f *filter.Filter) Input { return Directory(files.Within(f), dryRun) }
+	if !dryRun { // a mirror can wait only for a large file that was written before the files that name it
+		in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }
+	}
+	return in
+}

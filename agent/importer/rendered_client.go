@@ -1,0 +1,9 @@
+//go:build !linux || client
+
+package importer
+
+// renderedByTemplate reports nothing: no template runs where there is only a client.
+func renderedByTemplate(string) (rendered, running bool) { return false, false }
+
+// mirroredValue reports nothing, for the same reason.
+func mirroredValue(string) (path string, running bool) { return "", false }

@@ -1,0 +1,39 @@
+package policyedit
+
+import (
+	"context"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/editor"
+	"syncagent/cmd/syncagent/internal/signing"
+)
+
+func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
+	admin, err := signing.LoadAdmin(ctx, env, o.AdminKey)
+	if err != nil {
+		return err
+	}
+	opened, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	if err := admin.CheckBase(opened.Signed); err != nil {
+		return err
+	}
+	// The signatures stay in the file: by them, apply tells an edited copy from a policy that was written from scratch.
+	d, err := editor.OpenApplied(env, "the policy", "policy.txt", opened.Encode(), "syncagent acl apply")
+	if err != nil {
+		return err
+	}
+	ctx, stop := d.Edit(ctx)
+	defer stop()
+	_, err = d.Save(ctx, func() error {
+		return applyFile(ctx, env, d.File, o, func(p *change) error {
+			if p.now == nil || p.now.Hash != opened.Hash {
+				return d.Outdated()
+			}
+			return nil
+		})
+	})
+	return err
+}

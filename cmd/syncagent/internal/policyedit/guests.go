@@ -1,0 +1,138 @@
+package policyedit
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/internal/record"
+	"syncagent/internal/shell"
+)
+
+// Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group
+// would so expel it, for want of an identity line. Therefore such lines are added before the text is signed.
+
+// parseWritten parses and checks a text that somebody wrote. If its tests may concern invited hosts, they are left to completeAndTest.
+func parseWritten(name string, text []byte) (*acl.File, error) {
+	file, err := acl.Parse(acl.Unsigned(text))
+	if err == nil && testsInvited(file) {
+		return file, signing.PolicyFaults(name, file, nil)
+	}
+	return signing.CheckPolicy(name, text)
+}
+
+func testsInvited(file *acl.File) bool { return len(file.Tests) > 0 && len(file.Invitations()) > 0 }
+
+// completeAndTest is complete, followed by the tests that parseWritten has left.
+func (p *change) completeAndTest(ctx context.Context, env *cli.Env, name string, text []byte, file *acl.File) ([]byte, error) {
+	p.origin = file
+	text, err := p.complete(ctx, env, name, text, file)
+	switch {
+	case err != nil || !testsInvited(file):
+	case p.now == nil:
+		_, err = signing.CheckPolicy(name, text)
+	default:
+		_, err = checkDraft(ctx, env, name, text)
+	}
+	return text, err
+}
+
+// complete returns a text that somebody wrote with the lines that it must not leave out. File is the parsed text.
+func (p *change) complete(ctx context.Context, env *cli.Env, name string, text []byte, file *acl.File) (_ []byte, err error) {
+	if p.now == nil {
+		return acl.Unsigned(text), nil
+	}
+	copied := madeFrom(text, p.now.Signed)
+	names := file.NameSet() // there may be thousands of invited hosts
+	plainNames := p.now.All.PlainNames()
+	var added, hints, removed []string
+	for _, id := range p.now.All.Identities {
+		plain, invited := plainNames[id.Key]
+		if invited && copied && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
+			removed = append(removed, id.Alias)
+		}
+		if !invited || !names[plain] && !names[id.Alias] {
+			continue
+		}
+		if names[plain] && !hasIdentity(file, plain) && p.now.Member(id.Key) {
+			hints = append(hints, fmt.Sprintf("%s: write %s", plain, id.Alias))
+		}
+		if !names[id.Alias] || file.HasKey(id.Key) || hasIdentity(file, id.Alias) {
+			continue
+		}
+		lines := p.linesOf(id, file)
+		switch {
+		case !p.now.File.HasKey(id.Key):
+			added = append(added, lines...)
+		case !copied && p.now.Member(id.Key): // in a copy, somebody has removed the line on purpose
+			return nil, api.Errorf(api.CodePrecondition, "%s names %s and lacks its identity line, so that host would lose all rights", name, id.Alias).
+				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(lines, "\n"))
+		}
+	}
+	p.warn("these names mean no host in a policy, where an invited host needs its full name", hints)
+	p.warn("these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
+	p.warn("this removes hosts despite their invitation; to take only a group from one, keep its identity line and its other groups", removed)
+	text = acl.Unsigned(text)
+	if len(added) > 0 {
+		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
+	}
+	if copied {
+		return acl.KeepFormer(text, p.file())
+	}
+	text, err = p.keepRenewed(ctx, env, text)
+	if err != nil {
+		return nil, err
+	}
+	text, err = p.keepHeirs(ctx, env, text)
+	if err != nil {
+		return nil, err
+	}
+	return p.keepFormer(ctx, env, text, *p.now.File)
+}
+
+func hasIdentity(file *acl.File, name string) bool {
+	_, found := file.KeyOf(name)
+	return found
+}
+
+// linesOf returns the lines that keep a host what it is now, as far as a new text has its groups.
+func (p *change) linesOf(id acl.Identity, next *acl.File) []string {
+	lines := []string{id.String()}
+	for _, g := range p.now.All.Groups {
+		line := "group    " + g.Name + " " + id.Alias
+		if slices.Contains(g.Members, id.Alias) && next.HasGroup(g.Name) && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// checkOwnInvitation refuses to revoke a permanent invitation that is the only one of the agent's host. Most likely all hosts came by
+// it: the network would lose every member and every value, and no revocation can be undone.
+func checkOwnInvitation(ctx context.Context, env *cli.Env, now *cli.Policy, key record.PublicKey) error {
+	i, _ := now.File.Invitation(key)
+	if !i.Permanent {
+		return nil
+	}
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Millisecond)})
+	if err != nil || len(r.GetHosts()) == 0 {
+		return err
+	}
+	own := r.GetHosts()[0]
+	if !slices.Equal(slices.Compact(own.GetInvitations()), []string{i.Name}) {
+		return nil
+	}
+	return api.Errorf(api.CodePrecondition, "this host came by %s: revoking that would remove it with all others that did, and void what they wrote", i.Name).
+		WithHint("to admit no more hosts: syncagent acl retire %s\n"+
+			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/joining.md", shell.Quote(i.Name))
+}

@@ -1,0 +1,230 @@
+package policyedit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/inforce"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/firstsync"
+	"syncagent/internal/pause"
+)
+
+// A policy is made on one host, which may be cut off. That refuses no change. But before a change that keeps versions, the command says
+// whose writes it may not have seen, and after every change it says which members lack the policy.
+//
+// Both wait only for hosts that are reached, so they cost one question if all others are up to date or away.
+
+const (
+	reachWait   = 2 * time.Second        // for hosts that are reached
+	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation
+	firstAnswer = 500 * time.Millisecond // for a host to answer; it grows whenever one does not
+	firstPause  = 10 * time.Millisecond  // between two questions; it doubles
+	longestRest = 250 * time.Millisecond
+	perMember   = 30 * time.Millisecond // that has confirmed: both waits are so much longer
+	hostsNamed  = 10
+)
+
+// member is what the agent knows of another member, and what that member has answered.
+type member struct {
+	*apiv1.Host
+	peer   *apiv1.Peer
+	paused bool // the agent dials nobody
+}
+
+// reached reports whether the member is connected, or answers through others.
+func (m member) reached() bool { return m.GetState() != apiv1.HostState_HOST_STATE_AWAY }
+
+// dialling reports whether the agent has an address of a member that is not connected, and no attempt has failed yet.
+func (m member) dialling() bool {
+	return !m.reached() && !m.paused && !m.GetStopped() && m.peer.GetAddr() != "" && m.peer.GetError() == ""
+}
+
+// hasPolicy reports whether the member has the policy of the agent, whose report is own.
+func (m member) hasPolicy(own *apiv1.HostReport) bool {
+	if m.GetReport().GetPolicySerial() == 0 { // without a report, it has told its serial on the connection
+		return m.peer.GetPolicySerial() == own.GetPolicySerial()
+	}
+	return inforce.SamePolicy(own, m.GetReport())
+}
+
+// mayBeAhead reports whether the member may have writes that the agent lacks.
+func (m member) mayBeAhead(own *apiv1.HostReport) bool {
+	switch {
+	case !answers(m.Host):
+		return true
+	case m.peer.GetEqual():
+		return false
+	case own.GetBlockDigest() != "" && m.GetReport().GetBlockDigest() == own.GetBlockDigest(): // it need not be connected
+		return false
+	}
+	neverSynced := m.peer.GetConnected() && m.peer.LastSyncS == nil
+	return neverSynced || m.peer.GetLagBlocks() > 0 || m.GetReport().GetBlocks() > own.GetBlocks()
+}
+
+// awaitMembers asks the other members until done holds for each, or again returns false. It returns those for which done never held, and
+// the number of the others.
+func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.HostReport) bool,
+	again func(open []member, confirmed int, waited time.Duration) bool,
+) (open []member, confirmed int, err error) {
+	// In a large network, this connects the agent to the members that it has left out.
+	if _, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{}); err != nil {
+		return nil, 0, err
+	}
+	settled := map[string]bool{}
+	patience, rest := firstAnswer, firstPause
+	for began := time.Now(); ; rest = min(2*rest, longestRest) {
+		own, members, err := askMembers(ctx, env, patience)
+		if err != nil {
+			return nil, 0, err
+		}
+		open = slices.DeleteFunc(members, func(m member) bool {
+			if done(m, own) {
+				settled[m.GetPeerId()] = true
+			}
+			return settled[m.GetPeerId()]
+		})
+		waited := time.Since(began) - time.Duration(len(settled))*perMember
+		if len(open) == 0 || !again(open, len(settled), waited) {
+			return open, len(settled), nil
+		}
+		if slices.ContainsFunc(open, func(m member) bool { return m.GetState() == apiv1.HostState_HOST_STATE_SILENT }) {
+			patience = min(4*patience, revokeWait-reachWait) // so the questions end with reachWait and revokeWait
+		}
+		if waited < reachWait {
+			patience = min(patience, max(firstAnswer, reachWait-waited))
+		}
+		if !pause.For(ctx, rest) {
+			return nil, 0, ctx.Err()
+		}
+	}
+}
+
+// askMembers returns the report of the agent, and the other members.
+func askMembers(ctx context.Context, env *cli.Env, patience time.Duration) (own *apiv1.HostReport, members []member, err error) {
+	hosts, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(patience)})
+	if err != nil {
+		return nil, nil, err
+	}
+	status, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if status.GetNotSynced() { // it knows neither the members nor their policy
+		return nil, nil, errors.New(firstsync.Cause)
+	}
+	peers := map[string]*apiv1.Peer{}
+	for _, p := range status.GetPeers() {
+		peers[p.GetPeerId()] = p
+	}
+	for _, h := range hosts.GetHosts() {
+		if h.GetPeerId() == status.GetPeerId() {
+			own = h.GetReport()
+		} else {
+			members = append(members, member{h, peers[h.GetPeerId()], status.GetPaused()})
+		}
+	}
+	return own, members, nil
+}
+
+// whileReached is the usual end of awaitMembers.
+func whileReached(open []member, _ int, waited time.Duration) bool {
+	return waited < reachWait && slices.ContainsFunc(open, member.reached)
+}
+
+// namesOf lists members for a message. It leaves out invited hosts that have stopped, unless there are no others: most never return.
+func namesOf(members []member) string {
+	if running := withoutStopped(members); len(running) > 0 {
+		members = running
+	}
+	var names []string
+	for _, m := range members {
+		names = append(names, m.GetName())
+	}
+	return cli.Some(names)
+}
+
+func withoutStopped(members []member) []member {
+	return slices.DeleteFunc(slices.Clone(members), member.GetStopped)
+}
+
+// warnIfBehind waits briefly for the writes of other members, and adds a warning that names those whose writes may still be missing.
+// The keys in gone are left out: the command names them itself.
+func (p *change) warnIfBehind(ctx context.Context, env *cli.Env, gone []string) {
+	heard := func(m member, own *apiv1.HostReport) bool {
+		return slices.Contains(gone, m.GetPeerId()) || !m.mayBeAhead(own)
+	}
+	open, confirmed, err := awaitMembers(ctx, env, heard, whileReached)
+	if confirmed > len(gone) { // a stopped host has handed its writes over
+		open = withoutStopped(open)
+	}
+	const consequence = "Only the versions that it has seen are kept"
+	switch {
+	case err != nil:
+		p.warnings = append(p.warnings, fmt.Sprintf("cannot tell whether this host is behind: %v. %s", err, consequence))
+	case len(open) > 0:
+		p.warnings = append(p.warnings, fmt.Sprintf("this host may be behind: it has not caught up with %s. %s", namesOf(open), consequence))
+	}
+}
+
+// reportReach waits briefly for the members to get the policy in force, and says which of them lack it. Signed is the text that the
+// command has applied, or nil.
+func reportReach(ctx context.Context, env *cli.Env, signed []byte) {
+	open, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, whileReached)
+	open = withoutStopped(open)
+	switch {
+	case err != nil:
+		env.Note("cannot tell which members have the policy: %v", err)
+	case lostToFork(ctx, env, signed):
+		env.Warn("another policy was made at the same time, and is in force instead of this one: `syncagent acl log` says what to do")
+	case len(open) > 0:
+		env.Note("not confirmed by %s: a host gets the policy when it connects to one that has it", namesOf(open))
+	case confirmed > 0:
+		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
+	}
+}
+
+// lostToFork reports whether the policy in force is known to lack the changes of a signed text.
+func lostToFork(ctx context.Context, env *cli.Env, signed []byte) bool {
+	own, err := acl.ParseSigned(signed)
+	if err != nil {
+		return false
+	}
+	now, err := env.Policy(ctx)
+	return err == nil && !now.Descends(own)
+}
+
+// confirmRevoked is reportReach for a revocation. It fails if there are other members and none has the policy.
+func confirmRevoked(ctx context.Context, env *cli.Env, who string) error {
+	again := func(open []member, confirmed int, waited time.Duration) bool {
+		if confirmed > 0 {
+			return whileReached(open, confirmed, waited)
+		}
+		return waited < revokeWait && slices.ContainsFunc(open, func(m member) bool { return m.reached() || m.dialling() })
+	}
+	const hint = "keep this agent running, and repeat the command until it succeeds; then replace the secrets. `syncagent hosts` shows which hosts are reached"
+	// An interrupt ends only this wait. The agent has stored the new policy, and keeps sending it to the other members.
+	env.IfInterrupted(who+" is revoked on this host, and the policy goes on to the others", hint)
+	open, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, again)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return api.Errorf(api.CodeReplicas, "%s is revoked on this host, but the state of the others is unknown: %v", who, err).WithHint(hint)
+	case confirmed == 0 && len(open) > 0:
+		return api.Errorf(api.CodeReplicas, "%s is revoked on this host only: no other member has confirmed it (%s)", who, namesOf(open)).WithHint(hint)
+	case len(withoutStopped(open)) > 0:
+		env.Warn("not confirmed by %s: a host accepts the key until it connects to one that has the policy", namesOf(open))
+	case confirmed > 0:
+		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
+	}
+	return nil
+}

@@ -1,0 +1,160 @@
+package servicesedit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
+	"syncagent/sync/mirror"
+)
+
+// missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and this agent can publish it.
+// The policy must have the rights at api.ServicesPrefix.
+func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string) (rules []string, err error) {
+	for _, group := range groups {
+		if !mayRead(policy, group) {
+			rules = append(rules, group+" "+api.ServicesPrefix+" read")
+		}
+	}
+	status, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	self, err := record.ParsePublicKey(status.GetPeerId())
+	if err != nil {
+		return nil, err
+	}
+	if policy.May(self, acl.Read|acl.Write, api.ServicesPrefix) {
+		return rules, nil
+	}
+	i := slices.IndexFunc(policy.File.Identities, func(id acl.Identity) bool { return id.Key == self })
+	if i < 0 {
+		return nil, api.Errorf(api.CodeDenied, "this host may not write %s, and the policy has no name for it that a rule could use", api.ServicesPrefix).
+			WithHint("run this on a host that the policy names; `syncagent acl admit HOST --group @GROUP` names one")
+	}
+	return append(rules, policy.File.Identities[i].Alias+" "+api.ServicesPrefix+" rw"), nil
+}
+
+// mayRead reports whether the hosts of a group can read the file. A group with rules or an invitation needs the right itself, because
+// later hosts may be in no other group. Any other group only labels hosts, which have their rights from elsewhere.
+func mayRead(policy *cli.Policy, group string) bool {
+	label := !slices.ContainsFunc(policy.File.Invitations(), func(i acl.Invitation) bool { return i.Group == group })
+	for _, r := range policy.File.Rules {
+		if (r.Subject == group || r.Subject == "*") && r.Op&acl.Read != 0 && record.Covers(r.Path, api.ServicesPrefix) {
+			return true
+		}
+		label = label && r.Subject != group
+	}
+	return label && !slices.ContainsFunc(services.HostsOf(policy), func(h services.Host) bool {
+		return slices.Contains(h.Groups, group) && !policy.May(h.Key, acl.Read, api.ServicesPrefix)
+	})
+}
+
+// need is a right that the hosts of a service must have.
+type need struct {
+	path string
+	op   acl.Op // Read or Write
+}
+
+// needsOf returns the paths and prefixes that a service is known to read or write.
+func needsOf(d *services.Definition) []need {
+	prefix := d.Flags["prefix"]
+	switch {
+	case d.Kind == unit.Render && !d.FromStore():
+		return []need{{cmp.Or(prefix, "/"), acl.Read}}
+	case d.Kind == unit.Render && prefix != "" && prefix != "/":
+		return []need{{prefix, acl.Read}, {d.From, acl.Read}}
+	case d.Publishes():
+		return []need{{d.From, acl.Write}}
+	case d.Flags["mode"] == string(mirror.ModeBoth):
+		return []need{{d.From, acl.Read}, {d.From, acl.Write}}
+	}
+	return []need{{d.From, acl.Read}}
+}
+
+// lack is a need of a service that the policy denies to some hosts of its group. The service would only fail in its trial.
+type lack struct {
+	need
+	group, service string
+	hosts          []string
+}
+
+// lacksOf returns the paths that services need, and of which some of their hosts may use nothing.
+func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
+	hosts := services.HostsOf(policy)
+	for _, group := range file.Groups() {
+		for _, d := range file.Of(group) {
+			for _, n := range needsOf(&d) {
+				l := lack{need: n, group: group, service: d.String()}
+				for _, h := range hosts {
+					if slices.Contains(h.Groups, group) && !n.partlyGranted(policy, h) {
+						l.hosts = append(l.hosts, h.Alias)
+					}
+				}
+				if len(l.hosts) > 0 {
+					all = append(all, l)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// warnOfRights names the services that lack a right, and returns the rules that are missing.
+func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
+	for _, l := range lacksOf(policy, file) {
+		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.path, cli.Some(l.hosts), l.op)
+		rules = append(rules, l.ruleFor(l.group))
+	}
+	return rules
+}
+
+// partlyGranted reports whether a host has the right at the path, or somewhere below it.
+func (n need) partlyGranted(policy *cli.Policy, h services.Host) bool {
+	prefix := selfpath.Expand(n.path, h.Alias)
+	subjects := append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
+	return slices.ContainsFunc(policy.File.Rules, func(r acl.Rule) bool {
+		if r.Op&n.op == 0 || !slices.Contains(subjects, r.Subject) {
+			return false
+		}
+		path := selfpath.Expand(r.Path, h.Alias)
+		return record.Covers(path, prefix) || record.Covers(prefix, path)
+	})
+}
+
+// ruleFor returns the line of a policy that gives the right to a group. A rule cannot have a space, or {self} as a part of a segment,
+// so it names the directory above such a segment.
+func (n need) ruleFor(group string) string {
+	segments := strings.Split(n.path, "/")
+	i := slices.IndexFunc(segments, func(s string) bool {
+		return strings.Contains(s, " ") || (s != selfpath.Word && strings.Contains(s, selfpath.Word))
+	})
+	if i < 0 {
+		return fmt.Sprintf("%s %s %s", group, n.path, n.op)
+	}
+	above := cmp.Or(strings.Join(segments[:i], "/"), "/")
+	return fmt.Sprintf("%s %s %s  # wider than needed: a rule cannot name %s", group, above, n.op, n.path)
+}
+
+// hintRules prints each missing rule once, on a line that can be pasted into the policy as it is.
+func hintRules(env *cli.Env, rules []string) {
+	slices.Sort(rules)
+	rules = slices.Compact(rules)
+	switch len(rules) {
+	case 0:
+	case 1:
+		env.Hint("add this rule to the policy, with `syncagent acl edit`:\n%s", rules[0])
+	default:
+		env.Hint("add these rules to the policy, with `syncagent acl edit`:\n%s", strings.Join(rules, "\n"))
+	}
+}

@@ -1,9 +1,0 @@
-//go:build linux && !client
-
-package writer
-
-import "syncagent/sync/mirror"
-
-func renderedByTemplate(file string) (rendered, running bool) { return mirror.Rendered(file) }
-
-func mirroredValue(file string) (path string, running bool) { return mirror.ValueIn(file) }

@@ -1,9 +1,0 @@
-//go:build !linux || client
-
-package writer
-
-// renderedByTemplate reports nothing: no template runs where there is only a client.
-func renderedByTemplate(string) (rendered, running bool) { return false, false }
-
-// mirroredValue reports nothing, for the same reason.
-func mirroredValue(string) (path string, running bool) { return "", false }
