@@ -27,7 +27,7 @@ type modeChange struct {
 // modeWrite returns what a value says about its mode, apart from its content.
 func modeWrite(v *convert.Value) filemode.Write {
 	w := filemode.Write{
-		Named: v.Chosen, Fallback: v.FromPrivate, File: v.File, Umask: fs.FileMode(umask()), FromGit: v.FromGit,
+		Named: v.Chosen, Fallback: v.FromPrivate, File: v.File, Umask: fs.FileMode(Umask()), FromGit: v.FromGit,
 		Closed: v.Shelter.Closed, PrivateTop: v.Shelter.Top && !v.Shelter.Export,
 	}
 	switch {
@@ -229,7 +229,7 @@ func (w modeWarnings) addUnchanged(path string, v *convert.Value, stored uint32)
 	const text = "the stored mode stays, since the file has one that a umask gives to every new file"
 	const readOrRun = 0o144
 	file := uint32(v.File.Perm())
-	usual := file == 0o644 || file == 0o664 || file == 0o775 || file == 0o666&^umask()
+	usual := file == 0o644 || file == 0o664 || file == 0o775 || file == 0o666&^Umask()
 	if v.Chosen || v.FromGit || v.Shelter.Closed.Private() || !usual || stored == 0 || (file^stored)&readOrRun == 0 {
 		return
 	}

@@ -26,7 +26,7 @@ type newlyPrivate struct {
 // hasModeOfUmask reports whether a value is stored with the mode that the umask gives to a new file or program.
 func hasModeOfUmask(v *convert.Value, mode uint32) bool {
 	fromFile := !v.Chosen && v.Mode == nil && v.File.Perm() == fs.FileMode(mode)
-	return fromFile && (mode == 0o666&^umask() || mode == 0o777&^umask())
+	return fromFile && (mode == 0o666&^Umask() || mode == 0o777&^Umask())
 }
 
 // The usual signs of a private key: in PEM, for age or in WireGuard's configuration, and in the names of formats that have no marker.
@@ -68,7 +68,7 @@ func (i *Importer) printNewlyPrivate() {
 	if n.named.Count == 1 {
 		subject = "1 new value is"
 	}
-	i.User.Note("%s private because of the umask %04o: %s", subject, umask(), n.named)
+	i.User.Note("%s private because of the umask %04o: %s", subject, Umask(), n.named)
 	if n.named.Count > batch.MaxNamed {
 		i.User.Hint("to let other users read their files, import them again with --mode default (programs with 0755), and --exclude those that must stay private")
 		return
@@ -77,8 +77,8 @@ func (i *Importer) printNewlyPrivate() {
 	n.paths.Print(i.User, i.repairs)
 }
 
-// umask returns the file mode creation mask of this process. The only way to read it is to set it, so it is read once.
-var umask = sync.OnceValue(func() uint32 {
+// Umask returns the file mode creation mask of this process. The only way to read it is to set it, so it is read once.
+var Umask = sync.OnceValue(func() uint32 {
 	mask := syscall.Umask(0o077)
 	syscall.Umask(mask)
 	return uint32(mask)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/agent/importer"
 	"syncagent/internal/usertext"
 	"syncagent/test/process"
 )
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 		syscall.Umask(0o022) // many users have 002, and triggers that a group may write are refused
 	}
 	_ = os.Setenv("GORACE", quickExit) // for the commands that tests run
-	_ = userfile.Umask()               // later, other tests would make files with the mask that it sets
+	_ = importer.Umask()               // later, other tests would make files with the mask that it sets
 	testscript.Main(m, map[string]func(){"syncagent": main, "runner": runnerMain, "withoutfamily": withoutFamily})
 }
 
