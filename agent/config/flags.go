@@ -30,7 +30,7 @@ func TemplateFlags(t *TemplateConfig) map[string]string { return flagsOf(reflect
 func flagsOf(of reflect.Value) map[string]string {
 	flags, e := map[string]string{}, entryOf(of)
 	for key, s := range e {
-		refused := e.meaningless(s) != "" && !s.toleratedFrom(fromFlags)
+		refused := e.meaningless(s) != "" && s.tag.Get("tolerated") == ""
 		if s.tag.Get("flag") == "" || s.isImplied() || refused {
 			continue
 		}

@@ -47,7 +47,7 @@ type MirrorConfig struct {
 	Exclude []string `yaml:"exclude" is:"pattern" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
 	// local edits: restore (revert them), keep (until the value changes) or report;
 	// with push, it applies to other writers' changes in the store, and the default is report
-	Drift string `yaml:"drift" modes:"pull push" tolerated:"flags" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
+	Drift string `yaml:"drift" modes:"pull push" tolerated:"true" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
 	// pull: replace all files atomically, through symbolic links (docs/mirror-files.md);
 	// default: files, which are renamed one after the other
 	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces atomically: files (one by one) or directory"`
@@ -77,15 +77,15 @@ type ChangeConfig struct {
 	// time limit for check, on_change and each run of probe
 	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"time limit <D> for --check, --on-change and each run of --probe"`
 	// delay commands until the changes pause (not with rollback); files are not delayed
-	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
+	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"true" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// maximum random delay (jitter) of commands, so that hosts do not all restart an application together
 	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// canary deploy: a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"true" example:"[1, 10%, all]" flag:"deploy each change in steps such as <1,10%,all>: one canary host, a tenth, then the rest (default: all)"`
 	// how long a wave must run without errors before the next one starts, and how long the probe must pass
 	Hold Duration `yaml:"hold" example:"10s" flag:"time <D> for which a wave must run without errors before the next starts, and --probe must pass (default 10s)"`
 	// with waves: let --wait and `hosts PATH` show the output of a command that failed here; it may contain secrets
-	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let --wait and hosts PATH show the output of the command that refused a change"`
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"true" example:"true" flag:"with --waves, let --wait and hosts PATH show the output of the command that refused a change"`
 	// the hosts that name this prefix run their commands one at a time, and only while all of them answer (docs/restart-lock.md)
 	RestartLock string `yaml:"restart_lock" is:"lock" modes:"pull both" example:"/locks/etcd" flag:"run commands one host at a time, among the hosts that name this <PREFIX>"`
 }

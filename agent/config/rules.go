@@ -24,7 +24,7 @@ import (
 //	conflicts   a setting that must not be set
 //	why         the end of the message for modes, needs or conflicts
 //	unset       a word that means the same as leaving the setting out
-//	tolerated   the origins that get a warning instead of an error from modes, needs and conflicts, because a release has accepted that
+//	tolerated   modes, needs and conflicts give a warning instead of an error, because a release has accepted that
 //	no_service  why the services file cannot have it
 
 // origin is where settings come from.
@@ -35,9 +35,6 @@ const (
 	fromFlags
 	fromServices
 )
-
-// origins are their names in the tag tolerated.
-var origins = []string{fromFile: "file", fromFlags: "flags", fromServices: "services"}
 
 // entry is a mirror, template or trigger: its settings by their keys.
 type entry map[string]setting
@@ -83,10 +80,6 @@ func (e entry) meaningless(s setting) string {
 	return ""
 }
 
-func (s setting) toleratedFrom(o origin) bool {
-	return slices.Contains(strings.Fields(s.tag.Get("tolerated")), origins[o])
-}
-
 // rules checks a mirror, template or trigger by itself. The keys of its faults begin with name, if that is not empty.
 func (k *check) rules(of reflect.Value, name string) {
 	e := entryOf(of)
@@ -96,7 +89,7 @@ func (k *check) rules(of reflect.Value, name string) {
 		switch {
 		case s.tag.Get("required") != "" && !e.has(s.key) && k.from != fromFlags:
 			k.add(key, "%s", missingText(s))
-		case why != "" && s.toleratedFrom(k.from):
+		case why != "" && s.tag.Get("tolerated") != "":
 			k.warn(key, "%s", why)
 		case why != "":
 			k.add(key, "%s", why)
@@ -153,9 +146,7 @@ func (k *check) duration(is, key string, d Duration) {
 	case is != "timeout":
 	case d != 0:
 		k.atMost(key, d, trigger.MaxTimeout)
-	case k.from == fromFlags:
-		k.add(key, "want a duration up to %s, not 0s", Duration(trigger.MaxTimeout))
-	case k.written[key] != nil:
+	case k.from == fromFlags || k.written[key] != nil:
 		k.warn(key, "0s has no meaning, so the default of %s applies", Duration(trigger.DefaultTimeout))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// What a release has accepted from an origin must stay accepted there.
+// An entry means the same in the file, in flags and in the services file, except for what depends on the host.
 func TestRulesByOrigin(t *testing.T) {
 	const ok, warns, fails = "ok", "warning", "error"
 	outcome := func(faults, warnings Faults) string {
@@ -26,10 +26,10 @@ func TestRulesByOrigin(t *testing.T) {
 		{"on_change: x, rollback: true", ok, ok, ok},
 		{"probe: x, rollback: true, hold: 5s", ok, ok, ok},
 		{"mode: push, swap: files, drift: keep, preserve_mode: true", ok, ok, ok},
-		{"on_change: x, rollback: true, debounce: {min: 1s}", warns, fails, warns},
-		{"timeout: 0s", warns, fails, warns},
-		{"mode: push, waves: [1, all]", fails, warns, fails},
-		{"mode: both, drift: keep", fails, warns, fails},
+		{"on_change: x, rollback: true, debounce: {min: 1s}", warns, warns, warns},
+		{"timeout: 0s", warns, warns, warns},
+		{"mode: push, waves: [1, all]", warns, warns, warns},
+		{"mode: both, drift: keep", warns, warns, warns},
 		{"share_output: true", warns, warns, warns},
 		{"paused: true", ok, ok, fails},
 		{"triggers_dir: triggers", ok, ok, fails},
@@ -84,7 +84,7 @@ func TestTagsNameWhatExists(t *testing.T) {
 			"needs": keys, "conflicts": keys,
 			"modes":     {"pull", "push", "both"},
 			"is":        {"command", "pattern", "key", "user", "group", "timeout", "splay", "waves", "lock"},
-			"tolerated": origins,
+			"tolerated": {"true"},
 		} {
 			for _, s := range e {
 				for word := range strings.FieldsSeq(s.tag.Get(tag)) {
