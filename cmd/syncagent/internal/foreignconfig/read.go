@@ -24,6 +24,7 @@ import (
 	"syncagent/internal/nesting"
 	"syncagent/internal/usertext"
 	"syncagent/internal/yamltext"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
@@ -305,7 +306,7 @@ func confdKeys(setting any) ([]any, error) {
 		if key == "/" {
 			return nil, nil
 		}
-		if err := config.CheckKey(key); err != nil {
+		if err := spec.CheckKey(key); err != nil {
 			return nil, fmt.Errorf("keys: %w", err)
 		}
 		keys[i] = key
