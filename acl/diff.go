@@ -121,6 +121,25 @@ type ReadLoss struct {
 	Live   // paths that are lost there, to each of them, or with {self} to all of them together
 }
 
+// TakesReads reports whether anybody loses the right to read a prefix by a change of the policy. If not, ReadLosses needs no live paths.
+// It ends with ctx.
+func TakesReads(ctx context.Context, before, after *Policy) (bool, error) {
+	rules := compareRules(before, after)
+	for _, who := range subjects(before, after) {
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(rules.changedFor(who), func(prefix string) bool { return who.loses(before, after, prefix) }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (s subject) loses(before, after *Policy, path string) bool {
+	return s.reads(before, path) && !s.reads(after, path)
+}
+
 // ReadLosses returns the rights to read that a change of the policy takes away, those to the most paths first. A right to read
 // where nothing exists is no loss. Live has each path that exists once, at a prefix below which neither policy has a rule for it:
 // the longer ClosestRule of the two, or a longer prefix.
@@ -136,17 +155,16 @@ func ReadLosses(ctx context.Context, before, after *Policy, live map[string]Live
 		if who.peer(before) != 0 && who.peer(after) == 0 && after.Live(who.key) {
 			each = append(each, &ReadLoss{Who: []string{who.name}})
 		}
-		loses := func(path string) bool { return who.reads(before, path) && !who.reads(after, path) }
 		var affected []string
 		for _, prefix := range rules.changedFor(who) {
-			if loses(prefix) {
+			if who.loses(before, after, prefix) {
 				affected = append(affected, coveredBy(prefix, paths)...)
 			}
 		}
 		slices.Sort(affected)
 		lost := map[string]*ReadLoss{}
 		for _, path := range slices.Compact(affected) {
-			if !loses(path) {
+			if !who.loses(before, after, path) {
 				continue
 			}
 			from := who.readsFrom(before, path)

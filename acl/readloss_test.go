@@ -52,6 +52,10 @@ func TestReadLosses(t *testing.T) {
 			if got := lossLines(readLossesOf(before, after, liveAt(before, after, paths))); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
+			want := c.want != "" || c.name == "nothing lives there" || c.name == "reserved"
+			if takes, err := TakesReads(t.Context(), before, after); err != nil || takes != want {
+				t.Errorf("TakesReads: %v, %v", takes, err)
+			}
 		})
 	}
 	t.Run("no member any more", func(t *testing.T) {

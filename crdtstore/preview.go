@@ -32,10 +32,12 @@ type PathChange struct {
 // Assume makes the snapshot judge by p. It is for previews while no policy counts: the rows are still those of the last one.
 func (n *Snapshot) Assume(p *acl.Policy) { n.policy, n.judge = p, true }
 
-// Preview calls fn for every path that would show something else here, or lose its value, if next were in force. It
-// returns the number of live paths for acl.ReadLosses, including paths that this agent may not read. It reads all
+// Preview calls fn for every path that would show something else here, or lose its value, if next were in force. It reads all
 // slots, which takes seconds for a million. It ends with ctx, or with an error of fn.
-func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathChange) error) (map[string]acl.Live, error) {
+//
+// With count, it returns the number of live paths for acl.ReadLosses, including paths that this agent may not read. For that it has to
+// read every value, too.
+func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn func(PathChange) error) (map[string]acl.Live, error) {
 	var failed error
 	live := map[string]acl.Live{}
 	now, then := n.viewRules(&failed), n.viewRules(&failed)
@@ -44,7 +46,7 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 	then.Reads = func(s *view.Slot) bool { return next.MayRead(n.s.self, s.Tags) && !slices.Contains(withdrawn, s) }
 	err := n.eachPath(ctx, func(slots []*view.Slot) error {
 		winner := winnerOf(slots, now)
-		if winner != nil {
+		if count && winner != nil {
 			n.countLive(live, winner, next)
 		}
 		if !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !view.JudgeAlike(n.policy, next, n.s.self, s) }) {

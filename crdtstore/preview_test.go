@@ -33,7 +33,7 @@ func (n *testNet) preview(nd *node, names []string, lines ...string) []string {
 		return n.nameOf(i.Author)
 	}
 	var out []string
-	_, err = snap.Preview(n.t.Context(), acl.CompileFile(n.id, signed.File), func(c PathChange) error {
+	_, err = snap.Preview(n.t.Context(), acl.CompileFile(n.id, signed.File), false, func(c PathChange) error {
 		line := c.Path + " " + shows(c.Now) + ">" + shows(c.Then)
 		if c.Lost != nil {
 			line += " lost"
@@ -135,10 +135,14 @@ func TestPreviewCountsLivePaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		live, err := snap.Preview(t.Context(), acl.CompileFile(n.id, next.File), func(PathChange) error { return nil })
-		snap.Close()
+		live, err := snap.Preview(t.Context(), acl.CompileFile(n.id, next.File), true, func(PathChange) error { return nil })
 		if err != nil || !maps.Equal(live, want) {
 			t.Errorf("%v, %v, want %v", live, err, want)
+		}
+		live, err = snap.Preview(t.Context(), acl.CompileFile(n.id, next.File), false, func(PathChange) error { return nil })
+		snap.Close()
+		if err != nil || len(live) > 0 {
+			t.Errorf("without count: %v, %v", live, err)
 		}
 	}
 }
@@ -202,7 +206,7 @@ func TestLookAtAllPathsEndsWithItsCaller(t *testing.T) {
 	defer snap.Close()
 	left, leave := context.WithCancel(t.Context())
 	leave()
-	if _, err := snap.Preview(left, a.Policy(), nil); !errors.Is(err, context.Canceled) {
+	if _, err := snap.Preview(left, a.Policy(), true, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("preview: %v", err)
 	}
 	if err := snap.Written(left, record.KeyOf(testKey("b")), 0, nil); !errors.Is(err, context.Canceled) {
@@ -225,7 +229,7 @@ func BenchmarkPreview(b *testing.B) {
 			b.Fatal(err)
 		}
 		lost := 0
-		_, err = snap.Preview(n.t.Context(), next, func(c PathChange) error {
+		_, err = snap.Preview(n.t.Context(), next, false, func(c PathChange) error {
 			if c.Lost != nil {
 				lost++
 			}

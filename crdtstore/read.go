@@ -253,13 +253,16 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 // value does not end it: see Item.Damaged. Gaps says whether the list is complete.
 func (n *Snapshot) List(prefix string, values bool, fn func(Item) error) error {
 	visible := func(_ string, shown schema.Shown) bool { return shown.Visible }
-	return n.each(prefix, visible, n.findShown, func(l *listed) (*Item, error) {
-		item, err := n.itemOf(l.path, l.slot, values)
-		if err != nil || item.Deleted {
-			return nil, err
-		}
-		return &item, nil
-	}, fn)
+	return n.each(prefix, visible, n.findShown, func(l *listed) (*Item, error) { return n.shownItem(l, values) }, fn)
+}
+
+// shownItem returns the value that a path of a list shows; nil if it shows none.
+func (n *Snapshot) shownItem(l *listed, value bool) (*Item, error) {
+	item, err := n.itemOf(l.path, l.slot, value)
+	if err != nil || item.Deleted {
+		return nil, err
+	}
+	return &item, nil
 }
 
 // Names is List with paths and versions only. It does not look up what is stored for them, most of the work of List.

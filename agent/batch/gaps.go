@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
@@ -14,6 +16,8 @@ var errGapsFirst = errors.New("the gaps come first")
 
 // Gaps returns what a list with a check lacks, without reading the list. It returns nil if the agent cannot tell.
 func Gaps(ctx context.Context, agent *client.Client, r *apiv1.ListRequest) (lacks *apiv1.Gaps) {
+	r = proto.CloneOf(r)
+	r.NoEntries = true
 	_, _ = agent.CheckedEntries(ctx, r, func(gaps *apiv1.Gaps) error {
 		lacks = gaps
 		return errGapsFirst

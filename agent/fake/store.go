@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -177,6 +178,23 @@ func (s *snapshot) List(prefix string, values bool, fn func(crdtstore.Item) erro
 
 func (s *snapshot) Names(prefix string, fn func(crdtstore.Item) error) error {
 	return s.List(prefix, false, fn)
+}
+
+func (s *snapshot) Select(q crdtstore.Selection, fn func(crdtstore.Item) error) error {
+	last := ""
+	selected := func(i crdtstore.Item) error {
+		folded := record.Fold(q.Prefix, i.Path, q.Depth)
+		begins := strings.HasPrefix(i.Path, q.StartsWith) && (!q.Exact || i.Path == q.Prefix)
+		if !begins || !q.Sees(i.Path) || (folded != "" && folded == last) {
+			return nil
+		}
+		last = folded
+		return fn(i)
+	}
+	if q.Deleted {
+		return s.Deleted(q.Prefix, selected)
+	}
+	return s.List(q.Prefix, q.Values, selected)
 }
 
 func (s *snapshot) Count(prefix string) (n int64, err error) {
@@ -403,7 +421,7 @@ func (f *Store) RelayIf(_ context.Context, w *record.Write, _ [][]byte, _ []crdt
 
 func (s *snapshot) Assume(*acl.Policy) {}
 
-func (s *snapshot) Preview(_ context.Context, next *acl.Policy, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error) {
+func (s *snapshot) Preview(_ context.Context, next *acl.Policy, _ bool, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error) {
 	return map[string]acl.Live{"/b": {Paths: 2, Unseen: 1}, "/a": {Paths: 3}}, s.List("/", false, func(i crdtstore.Item) error {
 		if next.MayReadPath(i.Author, i.Path) {
 			return nil

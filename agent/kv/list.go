@@ -149,8 +149,11 @@ func (b *Reading) seen(ctx context.Context, fn func(crdtstore.Item) error) func(
 	}
 }
 
-// count returns the number of entries that Each visits. Without hidden ones the store knows it faster.
-func (b *Reading) count(ctx context.Context) (n int64, err error) {
+// count returns the number of entries that Each visits, up to a limit unless that is 0. Without hidden ones the store knows it faster.
+func (b *Reading) count(ctx context.Context, limit int64) (n int64, err error) {
+	if limit > 0 {
+		return b.countUpTo(ctx, limit)
+	}
 	if !b.all {
 		err = b.Names(b.Prefix, b.seen(ctx, func(crdtstore.Item) error { n++; return nil }))
 		return n, err
@@ -174,7 +177,7 @@ func (s *Service) Count(ctx context.Context, r *connect.Request[apiv1.CountReque
 	if unknown != nil {
 		return nil, unknown
 	}
-	n, err := b.count(ctx)
+	n, err := b.count(ctx, int64(r.Msg.GetLimit()))
 	return Respond(&apiv1.CountResponse{Count: n}, err)
 }
 
@@ -207,6 +210,9 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 	if _, known := apiv1.Check_name[int32(r.GetCheck())]; !known || after != "" && r.GetCheck() != apiv1.Check_CHECK_UNSPECIFIED {
 		return BadRequest("check: want CHECK_ARRIVED or CHECK_ALL, and no changed_after")
 	}
+	if err := s.checkPartial(r); err != nil {
+		return err
+	}
 	ctx, cancel := s.UntilStop(ctx)
 	defer cancel()
 	b, gaps, err := s.openChecked(ctx, r)
@@ -216,32 +222,41 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 	defer b.Close()
 	l := Labels{Policy: s.Store.Policy()}
 	message, size := &apiv1.ListResponse{Cursor: cursorFor(access.CallerOf(ctx), b.Cursor()), Gaps: gaps}, 0
-	entry := l.past
-	switch {
-	case r.GetNames():
-		entry = func(i *crdtstore.Item) *apiv1.Entry { return &apiv1.Entry{Path: i.Path, Version: i.Version.String()} }
-	case byPaths && after == "":
-		entry = func(i *crdtstore.Item) *apiv1.Entry {
-			e := l.past(i)
-			e.Outdated = gaps.GetOutdated() > 0 && notArrived(lookupError(b.Snapshot, i.Path))
-			return e
-		}
-	}
-	err = s.list(ctx, b, r, func(i crdtstore.Item) error {
+	add := func(e *apiv1.Entry) error {
 		if size >= StreamBytes || len(message.Entries) >= StreamEntries {
 			if err := send(message); err != nil {
 				return err
 			}
 			message, size = &apiv1.ListResponse{}, 0
 		}
+		message.Entries = append(message.Entries, e)
+		size += len(e.GetPath()) + len(e.GetValue()) + 256
+		return nil
+	}
+	name := func(i crdtstore.Item) error { return add(&apiv1.Entry{Path: i.Path, Version: i.Version.String()}) }
+	whole := func(i crdtstore.Item) error {
+		if r.GetDepth() > 0 && record.Fold(b.Prefix, i.Path, int(r.GetDepth())) != "" {
+			return name(i)
+		}
 		i.Value = bytes.Clone(i.Value) // the store's until fn returns
 		if !r.GetValues() {
 			i.Value = nil
 		}
-		message.Entries = append(message.Entries, entry(&i))
-		size += len(i.Path) + len(i.Value) + 256
-		return nil
-	})
+		e := l.past(&i)
+		if byPaths && after == "" {
+			e.Outdated = gaps.GetOutdated() > 0 && notArrived(lookupError(b.Snapshot, i.Path))
+		}
+		return add(e)
+	}
+	switch {
+	case r.GetNoEntries():
+	case r.Details != nil:
+		err = b.latestInDetail(ctx, r, name, whole)
+	case r.GetNames():
+		err = s.list(ctx, b, r, name)
+	default:
+		err = s.list(ctx, b, r, whole)
+	}
 	if err != nil {
 		return streamError(ctx, err)
 	}
@@ -254,6 +269,11 @@ func isIndexed(r *apiv1.ListRequest) bool { return r.GetIndex() != "" || r.GetIn
 func (s *Service) list(ctx context.Context, b *Reading, r *apiv1.ListRequest, fn func(crdtstore.Item) error) error {
 	seen, since := b.seen(ctx, fn), r.GetChangedSince()
 	switch {
+	case r.GetDepth() > 0:
+		q := crdtstore.Selection{
+			Depth: int(r.GetDepth()), StartsWith: r.GetStartsWith(), Deleted: r.GetDeleted(), Names: r.GetNames(), Values: r.GetValues(),
+		}
+		return b.selected(ctx, q, fn)
 	case r.GetNames():
 		return b.Names(b.Prefix, seen)
 	case r.GetChangedAfter() != "":

@@ -68,6 +68,7 @@ type Snapshot interface {
 	Get(path string, value bool) (crdtstore.Item, error)
 	List(prefix string, values bool, fn func(crdtstore.Item) error) error
 	Names(prefix string, fn func(crdtstore.Item) error) error
+	Select(q crdtstore.Selection, fn func(crdtstore.Item) error) error
 	Count(prefix string) (int64, error)
 	Deleted(prefix string, fn func(crdtstore.Item) error) error
 	DeletedBetween(first, last string, fn func(crdtstore.Item) error) error
@@ -100,7 +101,7 @@ type Snapshot interface {
 
 	// What another policy would change.
 	Assume(p *acl.Policy)
-	Preview(ctx context.Context, next *acl.Policy, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error)
+	Preview(ctx context.Context, next *acl.Policy, count bool, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error)
 	Stranded(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
 	StrandedOrWithdrawn(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
 	VoidedVersions(ctx context.Context, next *acl.Policy, fn func(crdtstore.VoidedVersion) error) error

@@ -60,7 +60,11 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		}
 		v.snap.Assume(v.now)
 	}
-	live, err := v.snap.Preview(ctx, v.next, v.sendChange)
+	takesReads, err := acl.TakesReads(ctx, v.now, v.next)
+	if err != nil {
+		return err
+	}
+	live, err := v.snap.Preview(ctx, v.next, takesReads || !r.Msg.GetNoLive(), v.sendChange)
 	if err != nil {
 		return err
 	}
@@ -93,6 +97,9 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		if err != nil {
 			return err
 		}
+	}
+	if r.Msg.GetNoLive() {
+		return v.out.flush()
 	}
 	v.out.message.Live = []*apiv1.LivePaths{livePaths("/", live["/"])} // always, so that a caller sees that this was counted
 	delete(live, "/")

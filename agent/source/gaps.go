@@ -17,6 +17,7 @@ import (
 
 // gaps returns the counts of the values that the list r would lack, without reading that list.
 func (s Source) gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Gaps, err error) {
+	r.NoEntries = true
 	note := func(gaps *apiv1.Gaps) error {
 		lacks = gaps
 		return errStopList

@@ -129,7 +129,8 @@ func (s Source) viewOverHTTP(ctx context.Context, cache *valueCache, fn func(tem
 // It lists the template's prefix. If the host may no longer read that prefix, a template that has been rendered before must still run,
 // to find out which values it has lost. The cursor then comes from a list of the whole store.
 func (s Source) cursor(ctx context.Context) (string, error) {
-	cursor, err := s.agent().Entries(ctx, &apiv1.ListRequest{Prefix: cmp.Or(s.Prefix, "/")}, func(*apiv1.Entry) error { return errStopList })
+	head := &apiv1.ListRequest{Prefix: cmp.Or(s.Prefix, "/"), NoEntries: true}
+	cursor, err := s.agent().Entries(ctx, head, func(*apiv1.Entry) error { return errStopList })
 	if errors.Is(err, errStopList) {
 		err = nil
 	}

@@ -113,6 +113,23 @@ func Relative(prefix, path string) string {
 // Join undoes Relative. Unlike path.Join it cleans nothing, so that a bad name stays bad for CheckPath.
 func Join(prefix, rel string) string { return strings.TrimSuffix(prefix, "/") + "/" + rel }
 
+// Fold returns the prefix at a depth below another prefix that has a path below it, with a last slash. It is empty if the path is not
+// that deep, or if depth is 0.
+func Fold(prefix, path string, depth int) string {
+	if depth == 0 || path == prefix {
+		return ""
+	}
+	end := len(strings.TrimSuffix(prefix, "/")) + 1
+	for range depth {
+		slash := strings.IndexByte(path[end:], '/')
+		if slash < 0 {
+			return ""
+		}
+		end += slash + 1
+	}
+	return path[:end]
+}
+
 // Reserved reports whether path lies in the subtree /.sys, which the product keeps for itself.
 func Reserved(path string) bool { return Covers("/.sys", path) }
 

@@ -3339,7 +3339,17 @@ type ListRequest struct {
 	// Look for gaps only at and below these prefixes, at most 1024, all of them at or below the prefix. Not with paths.
 	CheckOnly []string `protobuf:"bytes,12,rep,name=check_only,json=checkOnly,proto3" json:"check_only,omitempty"`
 	// Look for no gaps at and below these prefixes, at most 1024. One that ends in "/" stands only for the paths below it.
-	CheckExcept   []string `protobuf:"bytes,13,rep,name=check_except,json=checkExcept,proto3" json:"check_except,omitempty"`
+	CheckExcept []string `protobuf:"bytes,13,rep,name=check_except,json=checkExcept,proto3" json:"check_except,omitempty"`
+	// Send only the cursor and the gaps of the list.
+	NoEntries bool `protobuf:"varint,14,opt,name=no_entries,json=noEntries,proto3" json:"no_entries,omitempty"`
+	// Of the paths that are more than this many segments below the prefix, send one for each prefix at that depth. It may have only path
+	// and version. Only with values, names or deleted.
+	Depth uint32 `protobuf:"varint,15,opt,name=depth,proto3" json:"depth,omitempty"`
+	// With depth: only the paths that begin with this text, which need not end at a segment border.
+	StartsWith string `protobuf:"bytes,16,opt,name=starts_with,json=startsWith,proto3" json:"starts_with,omitempty"`
+	// Only this many entries are complete, at most 1024: those with the latest versions. They come last. The others have only path and
+	// version, and come in any order. Only with values or deleted.
+	Details       *uint32 `protobuf:"varint,17,opt,name=details,proto3,oneof" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3463,6 +3473,34 @@ func (x *ListRequest) GetCheckExcept() []string {
 		return x.CheckExcept
 	}
 	return nil
+}
+
+func (x *ListRequest) GetNoEntries() bool {
+	if x != nil {
+		return x.NoEntries
+	}
+	return false
+}
+
+func (x *ListRequest) GetDepth() uint32 {
+	if x != nil {
+		return x.Depth
+	}
+	return 0
+}
+
+func (x *ListRequest) GetStartsWith() string {
+	if x != nil {
+		return x.StartsWith
+	}
+	return ""
+}
+
+func (x *ListRequest) GetDetails() uint32 {
+	if x != nil && x.Details != nil {
+		return *x.Details
+	}
+	return 0
 }
 
 // Gaps is what a list lacks, compared with a host that has all rights, all history, and every value whose write is known here. If
@@ -3647,8 +3685,10 @@ func (x *ListResponse) GetGaps() *Gaps {
 }
 
 type CountRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Stop counting at this number. Zero: no limit.
+	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3688,6 +3728,13 @@ func (x *CountRequest) GetPrefix() string {
 		return x.Prefix
 	}
 	return ""
+}
+
+func (x *CountRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 type CountResponse struct {
@@ -7419,7 +7466,9 @@ type PreviewRequest struct {
 	// Revision 1: peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
 	Admins []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
 	// List the versions that would become void.
-	Voided        bool `protobuf:"varint,5,opt,name=voided,proto3" json:"voided,omitempty"`
+	Voided bool `protobuf:"varint,5,opt,name=voided,proto3" json:"voided,omitempty"`
+	// Leave live out of the answer. The agent then counts the values only if somebody would lose the right to read.
+	NoLive        bool `protobuf:"varint,6,opt,name=no_live,json=noLive,proto3" json:"no_live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7489,10 +7538,17 @@ func (x *PreviewRequest) GetVoided() bool {
 	return false
 }
 
+func (x *PreviewRequest) GetNoLive() bool {
+	if x != nil {
+		return x.NoLive
+	}
+	return false
+}
+
 type PreviewResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*PathChange          `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// In the last message only, with "/" always among them.
+	// In the last message only, with "/" always among them. Empty with no_live.
 	Live []*LivePaths `protobuf:"bytes,2,rep,name=live,proto3" json:"live,omitempty"`
 	// These follow the changes, and count invited hosts.
 	Rights     []*RightChange `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
@@ -14132,7 +14188,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rwithout_value\x18\x02 \x01(\bR\fwithoutValue\"8\n" +
 	"\vGetResponse\x12)\n" +
-	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x96\x03\n" +
+	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x97\x04\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06values\x18\x02 \x01(\bR\x06values\x12\x14\n" +
@@ -14149,7 +14205,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
 	"\n" +
 	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
-	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\x91\x02\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\x12\x1d\n" +
+	"\n" +
+	"no_entries\x18\x0e \x01(\bR\tnoEntries\x12\x14\n" +
+	"\x05depth\x18\x0f \x01(\rR\x05depth\x12\x1f\n" +
+	"\vstarts_with\x18\x10 \x01(\tR\n" +
+	"startsWith\x12\x1d\n" +
+	"\adetails\x18\x11 \x01(\rH\x00R\adetails\x88\x01\x01B\n" +
+	"\n" +
+	"\b_details\"\x91\x02\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
@@ -14166,9 +14230,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +
-	"\x04gaps\x18\x03 \x01(\v2\x12.syncagent.v1.GapsR\x04gaps\"&\n" +
+	"\x04gaps\x18\x03 \x01(\v2\x12.syncagent.v1.GapsR\x04gaps\"<\n" +
 	"\fCountRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"%\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"%\n" +
 	"\rCountResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\"r\n" +
 	"\fWatchRequest\x12\x1a\n" +
@@ -14489,14 +14554,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arevokes\x18\x06 \x01(\x03R\arevokes\x120\n" +
 	"\x05taken\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x1c\n" +
 	"\tuntrusted\x18\b \x01(\bR\tuntrusted\x12\x1a\n" +
-	"\bunmerged\x18\t \x01(\bR\bunmerged\"\x8d\x01\n" +
+	"\bunmerged\x18\t \x01(\bR\bunmerged\"\xa6\x01\n" +
 	"\x0ePreviewRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x16\n" +
 	"\x06rights\x18\x02 \x01(\bR\x06rights\x12\x1f\n" +
 	"\vask_readers\x18\x03 \x01(\bR\n" +
 	"askReaders\x12\x16\n" +
 	"\x06admins\x18\x04 \x03(\tR\x06admins\x12\x16\n" +
-	"\x06voided\x18\x05 \x01(\bR\x06voided\"\xf5\x03\n" +
+	"\x06voided\x18\x05 \x01(\bR\x06voided\x12\x17\n" +
+	"\ano_live\x18\x06 \x01(\bR\x06noLive\"\xf5\x03\n" +
 	"\x0fPreviewResponse\x122\n" +
 	"\achanges\x18\x01 \x03(\v2\x18.syncagent.v1.PathChangeR\achanges\x12+\n" +
 	"\x04live\x18\x02 \x03(\v2\x17.syncagent.v1.LivePathsR\x04live\x121\n" +
@@ -15608,6 +15674,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
+	file_agent_api_v1_syncagent_proto_msgTypes[30].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[101].OneofWrappers = []any{}

@@ -15,11 +15,8 @@ import (
 	"syncagent/internal/record"
 )
 
-// Limits of completion: no suggestion is better than a slow one.
-const (
-	completionTime = 2 * time.Second
-	maxCompleted   = 20000 // paths looked at
-)
+// completionTime limits a completion: no suggestion is better than a slow one.
+const completionTime = 2 * time.Second
 
 // CompleteFlag has the shell complete the value of a flag. Cobra keeps such a flag and all that it refers to until the process ends,
 // so the function is registered only if the command line is a request for completions.
@@ -86,12 +83,8 @@ func (env *Env) nextSegments(ctx context.Context, typed string) (words []string,
 	if err != nil {
 		return nil, false
 	}
-	seen := 0
-	_, _ = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error { // what came until an error is good enough
-		seen++
-		if seen > maxCompleted {
-			return context.Canceled
-		}
+	r := &apiv1.ListRequest{Prefix: prefix, Names: true, Depth: 1, StartsWith: typed}
+	_, err = env.Agent().Entries(ctx, r, func(e *apiv1.Entry) error {
 		rest, ok := strings.CutPrefix(e.GetPath(), typed)
 		if !ok {
 			return nil
@@ -106,6 +99,9 @@ func (env *Env) nextSegments(ctx context.Context, typed string) (words []string,
 		}
 		return nil
 	})
+	if err != nil { // the shell would take a part of the words for all, and might insert the only one
+		return nil, false
+	}
 	return words, more
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
@@ -52,7 +53,7 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(env.Timeout, limit))
 	defer cancel()
-	request := &apiv1.PreviewRequest{Text: p.text, Voided: o.voided}
+	request := &apiv1.PreviewRequest{Text: p.text, Voided: o.voided, NoLive: true}
 	if p.now != nil {
 		request.Rights, request.AskReaders = o.rights, o.askReaders
 	}
@@ -63,7 +64,7 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 		*o.changes = nil
 	}
 	e := &effect{kept: map[acl.Keep]record.PublicKey{}}
-	err := cli.Receive(ctx, env, env.Agent().Policy.Preview, request, func(r *apiv1.PreviewResponse) error {
+	add := func(r *apiv1.PreviewResponse) error {
 		for _, one := range r.GetChanges() {
 			if err := e.addChange(one); err != nil {
 				return err
@@ -73,7 +74,12 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 			*o.changes = append(*o.changes, r.GetChanges()...)
 		}
 		return e.add(r)
-	})
+	}
+	err := cli.Receive(ctx, env, env.Agent().Policy.Preview, request, add)
+	if api.IsUnknownField(err) { // an agent of 0.9.0
+		request.NoLive = false
+		err = cli.Receive(ctx, env, env.Agent().Policy.Preview, request, add)
+	}
 	return e, err
 }
 

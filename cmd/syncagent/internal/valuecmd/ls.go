@@ -78,6 +78,9 @@ func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error 
 		}
 	}
 	r.Names = !o.long && !env.JSON() && !o.values && !o.deleted && r.GetIndex() == ""
+	if r.GetIndex() == "" {
+		r.Depth = uint32(min(o.depth, record.MaxPath))
+	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	out := &listing{env: env, lsOptions: o, prefix: prefix, out: bufio.NewWriter(env.Stdout)}
@@ -110,7 +113,7 @@ type listing struct {
 }
 
 func (l *listing) add(e *apiv1.Entry) error {
-	switch above := l.foldedInto(e.GetPath()); {
+	switch above := record.Fold(l.prefix, e.GetPath(), l.depth); {
 	case above == "":
 		l.printEntry(e)
 	case above != l.folded:
@@ -118,18 +121,6 @@ func (l *listing) add(e *apiv1.Entry) error {
 		l.print(map[string]string{"prefix": above}, []string{"-", "-", "-", "-"}, above)
 	}
 	return nil
-}
-
-// foldedInto returns the prefix, with its slash, that stands for a path deeper than --depth. It is empty for other paths.
-func (l *listing) foldedInto(path string) string {
-	if l.depth == 0 {
-		return ""
-	}
-	segments := strings.SplitAfter(record.Relative(l.prefix, path), "/")
-	if len(segments) <= l.depth {
-		return ""
-	}
-	return record.Join(l.prefix, strings.Join(segments[:l.depth], ""))
 }
 
 func (l *listing) printEntry(e *apiv1.Entry) {

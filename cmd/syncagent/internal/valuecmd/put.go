@@ -148,7 +148,7 @@ func checkPrefix(ctx context.Context, env *cli.Env, at, file string) error {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
 	first := ""
-	_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: at, Names: true}, func(e *apiv1.Entry) error {
+	_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: at, Names: true, Depth: 1}, func(e *apiv1.Entry) error {
 		first = e.GetPath()
 		return errFirst
 	})
