@@ -107,6 +107,7 @@ func run(ctx context.Context, env *cli.Env, args []string, o options) error {
 	wait := signing.EraseWait
 	if o.dryRun {
 		wait = dryRunWait
+		fleet.skipsOff = env.Timeout == 0
 	}
 	last, err := fleet.untilDone(ctx, env, cmp.Or(env.Timeout, wait))
 	if err != nil {
