@@ -49,7 +49,7 @@ var ErrWouldDrop = crdtstore.ErrWouldDrop
 // ErrNotCovered means that List has listed nothing, because of WholePrefix.
 var ErrNotCovered = errors.New("the host that made the backup could read only a part of the prefix")
 
-// Backup is a backup that is being read. It can be read once: by Check or by Restore.
+// Backup is a backup that is being read. It can be read once: by Check, by Restore, or by any number of calls of List with one prefix.
 type Backup struct {
 	Head   crdtstore.BackupHead
 	reader *crdtstore.BackupReader
@@ -57,6 +57,9 @@ type Backup struct {
 
 	wholePrefix bool // see WholePrefix
 	hasDeletes  bool // see HasDeletes
+
+	unpacked *crdtstore.Store // by the first List; nil before
+	tempDir  string           // of unpacked
 }
 
 // Open reads the beginning of what the API's Backup gave.
@@ -104,8 +107,15 @@ func (b *Backup) Omitted() []Omission { return b.reader.Omitted }
 // HasDeletes reports, after List, whether values below its prefix were deleted or have expired.
 func (b *Backup) HasDeletes() bool { return b.hasDeletes }
 
-// Close frees what the backup needs for reading.
-func (b *Backup) Close() { b.zstd.Close() }
+// Close frees what the backup needs for reading, and removes the temporary files of List.
+func (b *Backup) Close() {
+	b.zstd.Close()
+	if b.unpacked != nil {
+		_ = b.unpacked.Close()      // only read
+		_ = os.RemoveAll(b.tempDir) // it is temporary
+		b.unpacked = nil
+	}
+}
 
 // Policy returns the text in force among those of the backup that an admin of c signed; nil if there is none.
 func (b *Backup) Policy(c config.Config) (*acl.Signed, error) {
@@ -181,25 +191,14 @@ func restoreOptions(c config.Config) (crdtstore.Options, error) {
 // List calls fn for every entry at and below prefix that the agent showed when it made the backup, with its value to read before fn
 // returns. The rights of this host do not matter. Unless TrustedBy(c), the backup is verified only against the admins that it names
 // itself. List needs room for a store in the directory for temporary files, or in the data directory if there is no other, as in a
-// container image.
+// container image. That store stays until Close, so a second List need not unpack the backup again.
 func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn func(*apiv1.Entry, io.Reader) error) error {
-	const name = "syncagent-backup-"
-	dir, err := os.MkdirTemp("", name)
-	if err != nil {
-		var second error
-		dir, second = os.MkdirTemp(c.DataDir, name)
-		if second != nil {
-			return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("no directory for temporary files: %v", err), Err: err,
-				Hint: "set TMPDIR to a directory with enough space for the backup"}
+	if b.unpacked == nil {
+		if err := b.unpackTemporarily(ctx, c); err != nil {
+			return err
 		}
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // it is temporary
-	interrupt.Temporary(ctx, dir)
-	s, err := b.unpack(ctx, c, dir)
-	if err != nil {
-		return restoreError(err, dir)
-	}
-	defer s.Close() //nolint:errcheck // only read
+	s := b.unpacked
 	b.reader.Omitted = slices.DeleteFunc(b.reader.Omitted, func(o Omission) bool {
 		return o.Path != "" && (!record.Covers(prefix, o.Path) || record.Reserved(o.Path) || record.HiddenBelow(prefix, o.Path))
 	})
@@ -232,7 +231,29 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		defer content.Close() //nolint:errcheck // only read
 		return fn(kv.EntryOf(&i, s.Policy()), content)
 	})
-	return cmp.Or(err, restoreError(crdtstore.Incomplete(b.reader.Omitted), dir))
+	return cmp.Or(err, restoreError(crdtstore.Incomplete(b.reader.Omitted), b.tempDir))
+}
+
+// unpackTemporarily sets unpacked.
+func (b *Backup) unpackTemporarily(ctx context.Context, c config.Config) error {
+	const name = "syncagent-backup-"
+	dir, err := os.MkdirTemp("", name)
+	if err != nil {
+		var second error
+		dir, second = os.MkdirTemp(c.DataDir, name)
+		if second != nil {
+			return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("no directory for temporary files: %v", err), Err: err,
+				Hint: "set TMPDIR to a directory with enough space for the backup"}
+		}
+	}
+	interrupt.Temporary(ctx, dir)
+	s, err := b.unpack(ctx, c, dir)
+	if err != nil {
+		_ = os.RemoveAll(dir) // it is temporary
+		return restoreError(err, dir)
+	}
+	b.unpacked, b.tempDir = s, dir
+	return nil
 }
 
 func (b *Backup) unpack(ctx context.Context, c config.Config, dir string) (*crdtstore.Store, error) {

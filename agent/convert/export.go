@@ -26,6 +26,16 @@ type Writer interface {
 	Close() error // not of what is below
 }
 
+// copier copies values with one buffer. io.Copy would allocate one for each value, which costs more than all the rest of an export.
+type copier struct{ buffer []byte }
+
+func newCopier() copier { return copier{make([]byte, 32<<10)} }
+
+func (c copier) copyValue(to io.Writer, value io.Reader) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{to}, value, c.buffer) // the ReadFrom of a file would not use the buffer
+	return err
+}
+
 // modeOf returns the mode of a file for a value, where nothing else protects the file. A value without a mode may be a secret that
 // relies on the file_mode of its mirrors.
 func modeOf(e *apiv1.Entry) fs.FileMode {
@@ -45,6 +55,7 @@ func writtenAt(e *apiv1.Entry) time.Time {
 }
 
 type dirWriter struct {
+	copier
 	root     *os.Root
 	enclosed bool   // root is private, so the files can have the modes that a mirror gives them
 	last     string // the directory of the last file
@@ -55,7 +66,7 @@ type dirWriter struct {
 func ToDir(root *os.Root) Writer {
 	info, err := root.Stat(".")
 	enclosed := err == nil && info.Mode()&0o002 == 0 && root.Chmod(".", exportMode|info.Mode()&fs.ModeSetgid) == nil
-	return &dirWriter{root: root, enclosed: enclosed}
+	return &dirWriter{copier: newCopier(), root: root, enclosed: enclosed}
 }
 
 // makeDir makes a directory and its parents. A strict umask must not close them, or an import would take their files for private.
@@ -86,7 +97,7 @@ func (d *dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if err := recordExpiry(f, e); err != nil {
 		return errors.Join(err, f.Close(), d.root.Remove(name))
 	}
-	_, err = io.Copy(f, value)
+	err = d.copyValue(f, value)
 	if err == nil {
 		err = f.Chmod(mode)
 	}
@@ -96,6 +107,7 @@ func (d *dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 func (*dirWriter) Close() error { return nil }
 
 type tarWriter struct {
+	copier
 	tar *tar.Writer
 	zip *gzip.Writer // nil: not compressed
 	out *bufio.Writer
@@ -103,7 +115,7 @@ type tarWriter struct {
 
 // ToTar writes a tar file, which may be compressed.
 func ToTar(w io.Writer, zipped bool) Writer {
-	t := tarWriter{out: bufio.NewWriterSize(w, 1<<16)}
+	t := tarWriter{copier: newCopier(), out: bufio.NewWriterSize(w, 1<<16)}
 	w = t.out
 	if zipped {
 		t.zip = gzip.NewWriter(t.out)
@@ -128,8 +140,7 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if err := t.tar.WriteHeader(h); err != nil {
 		return err
 	}
-	_, err := io.Copy(t.tar, value)
-	return err
+	return t.copyValue(t.tar, value)
 }
 
 func (t tarWriter) Close() error {
@@ -143,10 +154,13 @@ func (t tarWriter) Close() error {
 	return err
 }
 
-type lineWriter struct{ out *bufio.Writer }
+type lineWriter struct {
+	copier
+	out *bufio.Writer
+}
 
 // ToLines writes a JSON object for each value. batch reads them too, if the names are whole paths and the values small.
-func ToLines(w io.Writer) Writer { return lineWriter{bufio.NewWriterSize(w, 1<<16)} }
+func ToLines(w io.Writer) Writer { return lineWriter{newCopier(), bufio.NewWriterSize(w, 1<<16)} }
 
 // Write encodes the value while it is read.
 func (l lineWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
@@ -166,7 +180,7 @@ func (l lineWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	}
 	fmt.Fprint(l.out, `"value_base64":"`)
 	encoder := base64.NewEncoder(base64.StdEncoding, l.out)
-	if _, err := io.Copy(encoder, value); err != nil {
+	if err := l.copyValue(encoder, value); err != nil {
 		return err
 	}
 	err := encoder.Close()

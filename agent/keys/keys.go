@@ -96,13 +96,10 @@ func parseKeys(text []byte) (all []ed25519.PrivateKey, err error) {
 		}
 		all = append(all, key)
 	}
-	if len(all) > 0 {
-		return all, nil
+	if len(all) == 0 {
+		return nil, errors.New("no PEM block " + Block)
 	}
-	if err := usertext.Check(text); err != nil { // only now, because the text around a block is a comment
-		return nil, fmt.Errorf("no PEM block %s; %w", Block, err)
-	}
-	return nil, errors.New("no PEM block " + Block)
+	return all, nil
 }
 
 func parseKey(block *pem.Block) (ed25519.PrivateKey, error) {

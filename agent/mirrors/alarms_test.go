@@ -21,7 +21,6 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
-	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -90,7 +89,7 @@ func TestFailedReloadKeepsTheAlarmOfFaultyTriggerFiles(t *testing.T) {
 	top := t.TempDir()
 	c := config.Default()
 	c.DataDir, c.Network = filepath.Join(top, "data"), record.NetworkID{1}.String()
-	m := spec.NewMirror()
+	m := config.DefaultMirror()
 	m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "out"), filepath.Join(top, "triggers")
 	c.Mirrors = []config.MirrorConfig{m}
 	if err := errors.Join(os.Mkdir(m.TriggersDir, 0o755), os.WriteFile(filepath.Join(m.TriggersDir, "bad"), []byte("no json"), 0o644)); err != nil {
@@ -121,7 +120,7 @@ func TestFailedReloadKeepsTheAlarmOfFaultyTriggerFiles(t *testing.T) {
 	}
 	eventually(t, "the alarm", raised)
 	next := c
-	other := spec.NewMirror()
+	other := config.DefaultMirror()
 	other.Prefix, other.Dir, other.Owner = "/q", filepath.Join(top, "other"), "no-such-user"
 	next.Mirrors = []config.MirrorConfig{other, m}
 	if set.Replace(&next) == nil {

@@ -13,7 +13,6 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
-	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -71,11 +70,11 @@ func (s *Set) build(written *config.Config) (*group, error) {
 	}
 	var configured []trigger.Spec
 	for i := range c.Triggers {
-		one, err := triggerSpec(&c.Triggers[i])
+		spec, err := triggerSpec(&c.Triggers[i])
 		if err != nil {
 			return nil, badConfig("triggers", i, err)
 		}
-		configured = append(configured, one)
+		configured = append(configured, spec)
 	}
 	var ofRoots []*Mirror
 	for i := range c.Mirrors {
@@ -129,7 +128,7 @@ func (s *Set) setup(c *config.Config, kind, title string) Setup {
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
-	closed := spec.Closed(mc)
+	closed := mc.Closed()
 	if closed != "" { // it does not run, but has a status
 		open := *mc
 		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude, open.AlwaysOpen = "", "", 0, nil, nil, nil
@@ -152,7 +151,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	var err error
 	closed, file := "", filepath.Clean(tc.Destination)
 	if !hung {
-		file, err = config.FileOf(tc)
+		file, err = tc.File()
 	}
 	if why := c.Taken(file); why != "" && err == nil {
 		err = fmt.Errorf("%s %s", file, why)
@@ -160,7 +159,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		closed = "destination: " + err.Error()
 	}
-	if why := spec.Closed(tc); why != "" {
+	if why := tc.Closed(); why != "" {
 		open := *tc
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why

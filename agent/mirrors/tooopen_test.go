@@ -15,7 +15,6 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/sync/spec"
 )
 
 func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
@@ -26,7 +25,7 @@ func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, m := config.Default(), spec.NewMirror()
+	c, m := config.Default(), config.DefaultMirror()
 	c.DataDir, c.Network = t.TempDir(), record.NetworkID{1}.String()
 	m.Name, m.Prefix, m.Dir = "web", "/p", t.TempDir()
 	store := loneStore(t)

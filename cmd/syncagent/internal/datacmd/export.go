@@ -91,8 +91,8 @@ func zipped(name string) bool {
 	return strings.HasSuffix(name, ".tar.gz") || strings.HasSuffix(name, ".tgz")
 }
 
-// lister calls fn for every entry at and below prefix, ascending by path, from one state. Without values, value is empty.
-// It is nil if it is damaged.
+// lister calls fn for every entry at and below prefix, ascending by path, from one state. Without values, only the paths count.
+// A value is nil if it is damaged.
 type lister func(ctx context.Context, prefix string, values bool, fn func(e *apiv1.Entry, value io.Reader) error) error
 
 // unlisted is what a backup has below a prefix beside its list.
@@ -105,6 +105,9 @@ type unlisted struct {
 func listAgent(env *cli.Env, o exportOptions) lister {
 	return func(ctx context.Context, prefix string, values bool, fn func(*apiv1.Entry, io.Reader) error) error {
 		request := &apiv1.ListRequest{Prefix: prefix, Values: values}
+		if !values { // unlike a list of names, this one waits for newer versions that are on their way
+			request.Details = new(uint32(0))
+		}
 		if !o.partial {
 			request.Check = apiv1.Check_CHECK_ALL
 		}
@@ -157,9 +160,6 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	if err := cli.CheckOrder("export", prefix, dest); err != nil {
 		return err
 	}
-	if o.backup == "-" {
-		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
-	}
 	if o.backup == "" {
 		env.Ignored("it decrypts the file of --backup", "identity")
 	}
@@ -173,10 +173,12 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	}
 	list, rest := listAgent(env, o), unlisted{report: func() error { return nil }}
 	if o.backup != "" {
-		list, err = listBackup(env, o, prefix, &rest)
+		var done func()
+		list, done, err = listBackup(env, o, prefix, &rest)
 		if err != nil {
 			return err
 		}
+		defer done()
 	}
 	as := cmp.Or(o.format, exportFormat(dest))
 	var above map[string]bool
@@ -373,7 +375,7 @@ func judgeExport(ctx context.Context, env *cli.Env, r *apiv1.ListRequest, gaps *
 // checkReadable returns an error if the policy hides paths at or below one of the prefixes.
 func checkReadable(ctx context.Context, env *cli.Env, prefixes []string) error {
 	for _, prefix := range prefixes {
-		request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
+		request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL, NoEntries: true}
 		judge := func(gaps *apiv1.Gaps) error { return cmp.Or(api.HiddenError(prefix, gaps), errReadable) }
 		_, err := env.Agent().CheckedEntries(ctx, request, judge, func(*apiv1.Entry) error { return errReadable })
 		if !errors.Is(err, errReadable) {

@@ -14,37 +14,33 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// listBackup returns a lister of a backup, which sets rest. Each of its calls opens the file again, because a backup can be read only
-// once. It fails at once if the beginning of the file shows that the backup is foreign, or does not cover the prefix.
-func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (lister, error) {
+// listBackup returns a lister of a backup, which sets rest, and a function that removes its temporary files. It fails at once if the
+// beginning of the file shows that the backup is foreign, or does not cover the prefix.
+func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (list lister, done func(), err error) {
 	cfg, err := env.OptionalConfig()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	head, err := openBackup(env, o.backup, o.identity)
+	b, err := openBackup(env, o.backup, o.identity)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	defer head.Close()
-	if err := checkOrigin(env, cfg, head, o.foreign); err != nil {
-		return nil, err
+	err = checkOrigin(env, cfg, b, o.foreign)
+	if err == nil && !o.partial {
+		err = checkCovered(b, prefix, o.covers)
 	}
-	if err := checkCovered(head, prefix, o.covers); err != nil && !o.partial {
-		return nil, err
+	if err != nil {
+		b.Close()
+		return nil, nil, err
 	}
-	if c := head.Head.Coverage; c != nil && !o.partial {
+	if c := b.Head.Coverage; c != nil && !o.partial {
 		warnLost(env, "the backup", c.Lost)
 	}
+	if !o.partial && (len(o.covers) == 0 || b.Head.Coverage == nil) {
+		b.WholePrefix()
+	}
 	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
-		b, err := openBackup(env, o.backup, o.identity)
-		if err != nil {
-			return err
-		}
-		defer b.Close()
-		if !o.partial && (len(o.covers) == 0 || b.Head.Coverage == nil) {
-			b.WholePrefix()
-		}
-		err = b.List(ctx, cfg, prefix, fn)
+		err := b.List(ctx, cfg, prefix, fn)
 		if errors.Is(err, backup.ErrNotCovered) {
 			return api.Errorf("partly", "the backup does not cover %s: %s, which made it, could read only a part", prefix, b.Head.Name).
 				WithHint("use a backup from a host that may read everything; --partial exports what this one has")
@@ -55,7 +51,7 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 		omitted := b.Omitted()
 		*rest = unlisted{report: func() error { return reportOmitted(env, omitted) }, deletes: b.HasDeletes()}
 		return nil
-	}, nil
+	}, b.Close, nil
 }
 
 // checkOrigin refuses a backup that no admin of this host has signed, unless that is accepted. A host without a network cannot tell.

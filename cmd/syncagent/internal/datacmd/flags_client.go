@@ -6,6 +6,6 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-func listBackup(*cli.Env, exportOptions, string, *unlisted) (lister, error) {
-	return nil, cli.NeedsLinux("--backup")
+func listBackup(*cli.Env, exportOptions, string, *unlisted) (lister, func(), error) {
+	return nil, nil, cli.NeedsLinux("--backup")
 }
