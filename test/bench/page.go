@@ -49,7 +49,7 @@ func runPage(wanted *regexp.Regexp) error {
 	err := s.run(ctx, stages, *repeat, *within)
 	r := s.medians()
 	figures := r.machine() + s.roundsText() + stolenText(before, readTicks()) + gapsText(s.gaps) + r.tables(fullSizes())
-	fmt.Printf("%s\n%s", figures, r.verdicts(goals))
+	fmt.Printf("%s\n%s", figures, r.verdicts(slices.Concat(goals, commandGoals())))
 	if *write && ctx.Err() == nil {
 		err = errors.Join(err, writeFigures(".", figures))
 	}

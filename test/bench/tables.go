@@ -75,6 +75,11 @@ func (r results) tables(n sizes) string {
 	row("idle: CPU time a second", ms("rest"), ms("etcd rest"), ms("Consul rest"))
 	row("idle: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"))
 
+	table("CPU time of commands", "work, with the agent's share", "compared with", "ratio")
+	for _, c := range commandRatios {
+		row(c.work, c.base, r.show("times", c.figure))
+	}
+
 	table("Memory, disk space and startup time", "store", "memory when idle", "disk", "startup after kill -9", "first sync of a new host", "its peak memory")
 	for _, size := range storeSizes {
 		of := func(unit, name string) string { return r.show(unit, fmt.Sprint(name, " ", size)) }

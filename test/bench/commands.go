@@ -1,0 +1,162 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"connectrpc.com/connect"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/test/process"
+)
+
+// The table of commands shows that cost follows the job. Each figure is a ratio of CPU times, those of the caller and of its agent.
+
+// ratio is a row of that table.
+type ratio struct {
+	figure, work, base string
+	most               float64 // the goal
+}
+
+var commandRatios = []ratio{
+	{"keys", "a template that reads each listed value with `key`", "`tree`", 2},
+	{"getv", "the same with `lsdir` and `getv`", "`tree`", 2},
+	{"nested", "the same with nested lists and absent keys", "`tree`", 2},
+	{"one key", "`render` of one key in a full store", "an empty store", 1.2},
+	{"history", "`history PREFIX/ -n 1`", "`ls`", 1.5},
+	{"acl diff", "`acl diff` of a policy that takes no right away", "`ls`", 1.5},
+	{"export", "`export` as tar", "GNU tar", 3},
+	{"tab", "Tab in a full store", "an empty store", 1.2},
+	{"depth", "`ls --depth 1` in a full store", "an empty store", 1.2},
+	{"depth, Go", "the same list by the Go client", "an empty store", 1.2},
+	{"depth, HTTP", "the same list by HTTP with JSON", "an empty store", 1.2},
+	{"services", "`services apply --dry-run` of 100 services", "10 services", 12},
+}
+
+func commandGoals() (all []goal) {
+	for _, r := range commandRatios {
+		all = append(all, goal{figure: r.figure, most: r.most})
+	}
+	return all
+}
+
+func commandStages() []stage {
+	return []stage{{[]job{{"commands", 3 * time.Minute, commandCosts}, {"commands, services", time.Minute, servicesCost}}, once}}
+}
+
+// leastCPU returns the least CPU time of three runs of some work: in this process, in the commands that it runs, and in the agent.
+func leastCPU(h *process.Host, work func()) float64 {
+	used := func() time.Duration {
+		var children syscall.Rusage
+		check(syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children))
+		agent, _ := scheduled(pidsOf(h))
+		return agent + processorTime() + time.Duration(children.Utime.Nano()+children.Stime.Nano())
+	}
+	var least time.Duration
+	for range 3 {
+		before := used()
+		work()
+		time.Sleep(time.Duration(scaled(200)) * time.Millisecond) // the agent may still work on a list that its caller has left
+		took := used() - before
+		least = min(cmp.Or(least, took), took)
+	}
+	return least.Seconds()
+}
+
+func commandCosts(dir string, _ sizes, r results) error {
+	h := processes(1)[0]
+	command := func(args ...string) float64 { return leastCPU(h, func() { h.Must(args...) }) }
+	file := func(name, text string) string {
+		check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		return filepath.Join(dir, name)
+	}
+	render := func(functions, text string) float64 {
+		return command("render", file("template", text), "--functions", functions)
+	}
+	load := func(format string, count int) {
+		values := map[string]string{}
+		for i := range count {
+			values[fmt.Sprintf(format, i)] = strings.Repeat("v", 100)
+		}
+		loadBelowM(h, values)
+		awaitQuiet(pidsOf(h))
+	}
+	small := func() results {
+		return results{
+			"one key":     render("consul-template", `{{key "one"}}`),
+			"tab":         command("__complete", "get", "/"),
+			"depth":       command("ls", "/", "--depth", "1"),
+			"depth, Go":   leastCPU(h, repeated(func() { listTopInGo(h) })),
+			"depth, HTTP": leastCPU(h, repeated(func() { listTopByHTTP(h) })),
+		}
+	}
+	h.MustBatch(map[string]string{"/one": "1", "/m/one": "1"})
+	empty := small()
+	load("big/k%d", scaled(100_000))
+	load("flat/h%d", scaled(10_000))
+	load("web/h%d/addr", scaled(10_000))
+	for name, full := range small() {
+		r[name] = full / empty[name]
+	}
+
+	tree := render("consul-template", `{{range tree "m/web"}}{{.Value}}{{end}}`)
+	r["keys"] = render("consul-template", `{{range ls "m/flat"}}{{key .Path}}{{end}}`) / tree
+	r["getv"] = render("confd", `{{range lsdir "/m/web"}}{{getv (printf "/m/web/%s/addr" .)}}{{end}}`) / tree
+	r["nested"] = render("confd", `{{range lsdir "/m/web"}}{{$h := printf "/m/web/%s" .}}{{range ls $h}}{{getv (print $h "/no" .) .}}{{end}}{{end}}`) / tree
+
+	names := command("ls", "/m/big")
+	r["history"] = command("history", "/m/big/", "-n", "1") / names
+	r["acl diff"] = command("acl", "diff", file("policy", h.Must("acl", "show")+"* /new read\n")) / names
+
+	files := filepath.Join(dir, "files")
+	h.Must("export", "/m/flat", files)
+	tar := leastCPU(h, func() { check(exec.Command("tar", "-cf", filepath.Join(dir, "gnu.tar"), "-C", files, ".").Run()) })
+	r["export"] = command("export", "/m/flat", filepath.Join(dir, "our.tar")) / tar
+	return nil
+}
+
+// repeated makes work that is too short to time by itself.
+func repeated(work func()) func() {
+	return func() {
+		for range scaled(200) {
+			work()
+		}
+	}
+}
+
+func listTopInGo(h *process.Host) {
+	_, err := h.Client.Entries(context.Background(), &apiv1.ListRequest{Names: true, Depth: 1}, func(*apiv1.Entry) error { return nil })
+	check(err)
+}
+
+func listTopByHTTP(h *process.Host) {
+	kv := apiv1connect.NewKVClient(h.Client.HTTP(), "http://agent", connect.WithProtoJSON())
+	stream, err := kv.List(context.Background(), connect.NewRequest(&apiv1.ListRequest{Names: true, Depth: 1}))
+	check(err)
+	for stream.Receive() {
+	}
+	check(cmp.Or(stream.Err(), stream.Close()))
+}
+
+func servicesCost(dir string, _ sizes, r results) error {
+	h := processes(1)[0]
+	dryRun := func(services int) float64 {
+		text := "\"*\":\n  mirrors:\n"
+		for i := range services {
+			text += fmt.Sprintf("    - {name: s%d, prefix: /s/%[1]d, dir: /srv/s%[1]d}\n", i)
+		}
+		file := filepath.Join(dir, "services.yaml")
+		check(os.WriteFile(file, []byte(text), 0o600))
+		return leastCPU(h, func() { h.Must("services", "apply", file, "--dry-run") })
+	}
+	r["services"] = dryRun(100) / dryRun(10)
+	return nil
+}
