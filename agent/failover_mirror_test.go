@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
+	"syncagent/sync/spec"
 )
 
 // remoteReader mirrors /certs, which has the values a and b, from two agents. The second one is cut off.
@@ -47,7 +48,7 @@ func (r remoteReader) must(err error) {
 }
 
 func (r remoteReader) mirror(mode string, agents ...*testAgent) *mirrors.Mirror {
-	c, settings := dialAll(r.t, agents...), config.DefaultMirror()
+	c, settings := dialAll(r.t, agents...), spec.NewMirror()
 	mirrors.ForFiles(c)
 	settings.Prefix, settings.Dir, settings.Mode = "/certs", r.dir, mode
 	m, err := mirrors.New(&settings, mirrors.Source{Client: c}, r.setup)

@@ -1,13 +1,11 @@
 package api
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
+	"syncagent/internal/filemode"
 	"syncagent/internal/usertext"
 )
 
@@ -15,36 +13,10 @@ import (
 func ParseDuration(s string) (time.Duration, error) { return usertext.Duration(s) }
 
 // ParseMode reads permission bits from three or four octal digits, up to 0777, with or without 0o before them.
-func ParseMode(s string) (uint16, error) {
-	s = strings.TrimPrefix(s, "0o")
-	if err := CheckDecimalMode(s); err != nil {
-		return 0, err
-	}
-	v, err := strconv.ParseUint(s, 8, 32)
-	if err != nil || len(s) < 3 || len(s) > 4 || v == 0 || v > 0o777 {
-		return 0, fmt.Errorf("want permission bits such as 0640, not %q", s)
-	}
-	return uint16(v), nil
-}
+func ParseMode(s string) (uint16, error) { return filemode.Parse(s) }
 
-// CheckDecimalMode refuses permission bits that a tool wrote as a decimal number: YAML takes 0640 for the number 416, and
-// read as octal digits that would let others write what the owner may only read.
-func CheckDecimalMode(s string) error {
-	decimal, notDecimal := strconv.ParseUint(s, 10, 32)
-	octal, notOctal := strconv.ParseUint(s, 8, 32)
-	digits := len(s) == 3 && s[0] != '0' && notDecimal == nil
-	meant := notOctal == nil && usualMode(octal) && octal != 0o511 // which is 0777 far more often
-	if !digits || meant || !usualMode(decimal) {
-		return nil
-	}
-	return fmt.Errorf("%s is the decimal number of the mode %04o: write %q", s, decimal, fmt.Sprintf("%04o", decimal))
-}
-
-// usualMode reports whether the owner may read, and the group no more than the owner, and all others no more than the group.
-func usualMode(mode uint64) bool {
-	owner, group, others := mode>>6, mode>>3&7, mode&7
-	return owner <= 7 && owner&4 != 0 && group&^owner == 0 && others&^group == 0
-}
+// CheckDecimalMode refuses permission bits that a tool wrote as a decimal number, such as 416 for 0640.
+func CheckDecimalMode(s string) error { return filemode.CheckDecimal(s) }
 
 // ByteCount formats a size for people, such as 1.5 GiB.
 func ByteCount(n uint64) string { return humanize.IBytes(n) }

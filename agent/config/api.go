@@ -50,7 +50,7 @@ func (c *Config) checkAPI(k *check) {
 	if c.API.SocketMode == 0 {
 		k.add(SocketMode, "missing")
 	}
-	k.missing(SocketMode, c.API.SocketMode.fault())
+	k.missing(SocketMode, c.API.SocketMode.Fault())
 	k.group("api.socket_group", c.API.SocketGroup)
 	checkListen(k, "api.http", c.API.HTTP, "127.0.0.1:7425")
 	checkListen(k, "api.tls.listen", c.API.TLS.Listen, "0.0.0.0:7426")

@@ -21,6 +21,7 @@ import (
 	"syncagent/internal/secret"
 	"syncagent/internal/shell"
 	"syncagent/internal/usertext"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -48,10 +49,6 @@ type check struct {
 	warnings Faults // settings that are accepted, but have no effect
 }
 
-func (k *check) warn(key, format string, args ...any) {
-	k.warnings = append(k.warnings, Fault{Key: key, Message: fmt.Sprintf(format, args...)})
-}
-
 func (k *check) add(key, format string, args ...any) {
 	k.faults = append(k.faults, Fault{Key: key, Message: fmt.Sprintf(format, args...)})
 }
@@ -63,39 +60,28 @@ func (k *check) missing(key string, err error) {
 	}
 }
 
-// words checks the settings that have to be one of a few words. Without a default, an empty one is not set.
+// words checks the settings that have to be one of a few words. Package spec checks those of entries.
 func (k *check) words(list []setting) {
 	for _, s := range list {
-		_, hasDefault := s.tag.Lookup("default")
-		allowed, value := strings.Fields(s.tag.Get("oneof")), s.value.String()
-		if len(allowed) > 0 && (value != "" || hasDefault) && !slices.Contains(allowed, value) {
-			k.add(s.key, "want %s, not %q", strings.Join(allowed, " or "), value)
+		if err := spec.CheckWord(s.tag, s.value.String()); err != nil {
+			k.add(s.key, "%v", err)
 		}
+	}
+}
+
+// prefix checks a prefix of the store.
+func (k *check) prefix(key, prefix string) {
+	switch err := spec.CheckPrefix(prefix); {
+	case prefix == "":
+		k.add(key, "missing")
+	case err != nil:
+		k.add(key, "%v", err)
 	}
 }
 
 func (k *check) between(key string, value, least, most int) {
 	if value < least || value > most {
 		k.add(key, "want %d to %d, not %d", least, most, value)
-	}
-}
-
-func (k *check) atMost(key string, d Duration, most time.Duration) {
-	if d < 0 || time.Duration(d) > most {
-		k.add(key, "want at most %s, not %s", Duration(most), d)
-	}
-}
-
-// prefix checks a prefix of the store.
-func (k *check) prefix(key, prefix string) {
-	clean, err := record.CleanPrefix(prefix)
-	switch {
-	case prefix == "":
-		k.add(key, "missing")
-	case err != nil:
-		k.add(key, "%v", err)
-	case record.Reserved(clean):
-		k.add(key, "/.sys is reserved")
 	}
 }
 
@@ -165,7 +151,7 @@ func (c *Config) check(k *check) {
 	c.checkTemplates(k, names)
 	c.checkTriggers(k)
 	c.checkIndexes(k)
-	k.words(c.each())
+	k.words(c.settings())
 }
 
 func (c *Config) checkTrust(k *check) {
@@ -256,14 +242,6 @@ func (fs Faults) Errors() Faults {
 // configuration.
 func (fs Faults) Missing() Faults {
 	return slices.DeleteFunc(slices.Clone(fs), func(f Fault) bool { return !f.Missing })
-}
-
-// closed returns the first reason why a mirror or template cannot run; empty: there is none.
-func (fs Faults) closed() string {
-	for _, f := range fs.Missing() {
-		return strings.TrimPrefix(f.Key, ".") + ": " + f.Message
-	}
-	return ""
 }
 
 const hintExample = "/usr/share/doc/syncagent/syncagent.yaml shows every key and its default"

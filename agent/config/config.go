@@ -29,10 +29,8 @@ import (
 //	reload   it takes effect by Agent.Reload, all others wait for a restart
 //	comment  it stands in a comment while it has its default, so that scripts can append it to the file
 //	env      "no": only the file can set it
-//	example  of a mirror and the like: the value in the example
-//	flag     of a mirror or template: the help of its flag, with the word for the value in <>
 //
-// Further tags say what must hold for the settings of mirrors, templates and triggers. rules.go describes them.
+// Package spec has the settings of mirrors, templates and triggers, and describes their tags.
 type Config struct {
 	// File is where the settings were read from. Relative paths in it start at its directory, and identity.key,
 	// admin.key and policy.txt lie beside it.
@@ -139,8 +137,8 @@ type APIConfig struct {
 
 // Mode returns the mode of the socket: the default while a decimal number stands there, which Config.Check reports.
 func (c *APIConfig) Mode() fs.FileMode {
-	if c.SocketMode.fault() != nil {
-		return fs.FileMode(c.SocketMode &^ decimalMode & Default().API.SocketMode)
+	if c.SocketMode.Fault() != nil {
+		return fs.FileMode(c.SocketMode.Bits() & Default().API.SocketMode)
 	}
 	return fs.FileMode(c.SocketMode)
 }
@@ -231,12 +229,6 @@ type MetricsConfig struct {
 func Default() (c Config) {
 	setDefaults(reflect.ValueOf(&c).Elem())
 	return c
-}
-
-// DefaultMirror holds what a mirror is when its lines in the file do not say otherwise.
-func DefaultMirror() (m MirrorConfig) {
-	setDefaults(reflect.ValueOf(&m).Elem())
-	return m
 }
 
 // AgentName is the configured name, or the host's.

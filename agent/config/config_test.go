@@ -363,7 +363,7 @@ func TestDecimalModes(t *testing.T) {
 		if err := m.UnmarshalText([]byte(text)); err != nil || want != "" && m.String() != text {
 			t.Errorf("%s: read as %s, %v", text, m, err)
 		}
-		err := m.fault()
+		err := m.Fault()
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), fmt.Sprintf("write %q", want))) {
 			t.Errorf("%s: %v", text, err)
 		}

@@ -5,8 +5,8 @@
 // which an agent starts nevertheless. Render writes a Config with a comment for every key, and Load reads the same from it.
 //
 // To add a setting, add a field with its comment and tags to a struct here, see Config, and run `make proto`. The example file, the
-// schema, the variable, the flag, `config show` and the reload follow from that. So does the validation of a mirror, template or trigger,
-// whose tags rules.go describes. What must hold for other settings goes into Config.Check.
+// schema, the variable, the flag, `config show` and the reload follow from that. What must hold for it goes into Config.Check.
+// Package spec has the settings of mirrors, templates and triggers.
 //
 // Functions that take a file read at most 1 MiB of it. Those that look for missing users and groups ask the host's user
 // database, which may block while a directory service does not answer. Config.MissingParts opens a port for a moment to see whether

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -67,16 +68,17 @@ func head() string {
 	return fmt.Sprintf(exampleHead, reload, strings.Join(FileKeys(), ", "))
 }
 
-// comments are the lines above each field of the package: "MirrorConfig.Name".
+// comments are the lines above each field of this package and of spec: "Mirror.Name".
 type comments map[string][]string
 
 func readComments(t *testing.T) comments {
 	found := comments{}
 	files, err := filepath.Glob("*.go")
-	if err != nil {
+	entries, err2 := filepath.Glob("../../sync/spec/*.go")
+	if err := errors.Join(err, err2); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range files {
+	for _, name := range slices.Concat(files, entries) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)

@@ -46,8 +46,8 @@ var ForeignSettings = []ForeignSetting{
 	{"sandbox_path", "", "a template with from_store sees neither files nor variables of the host"},
 }
 
-// instead returns what to write for an unknown field; empty: nothing is known about it.
-func (*TemplateConfig) instead(name string) string {
+// insteadInTemplate returns what to write for an unknown field; empty: nothing is known about it.
+func insteadInTemplate(name string) string {
 	i := slices.IndexFunc(ForeignSettings, func(s ForeignSetting) bool { return s.Name == name })
 	switch {
 	case i < 0:

@@ -17,6 +17,7 @@ import (
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/secret"
 	"syncagent/internal/usertext"
+	"syncagent/internal/yamlscan"
 )
 
 // SystemFile is where the configuration of the host's own agent lies.
@@ -128,7 +129,10 @@ func readFile(file string) ([]byte, error) {
 		defer f.Close() //nolint:errcheck // read only
 		text, err = usertext.ReadUnchecked(f, MaxBytes)
 	}
-	if errors.Is(err, usertext.ErrTooLong) {
+	if err == nil {
+		err = yamlscan.CheckText(text)
+	}
+	if errors.Is(err, usertext.ErrTooLong) || errors.Is(err, usertext.ErrNotText) {
 		return nil, &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("%s: %v", file, err)}
 	}
 	if err != nil {

@@ -20,6 +20,9 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 		{name: "byte-order mark", text: "\ufeffname: web1"},
 		{name: "CRLF and no final newline", text: "name: web1\r\nbootstrap:\r\n  - db1:7424"},
 		{name: "UTF-16", text: "\xff\xfen\x00a\x00m\x00e\x00:\x00 \x00a\x00"},
+		{name: "UTF-16 without a mark", text: "n\x00a\x00m\x00e\x00:\x00 \x00a\x00", want: "line 1: not valid text; save it as UTF-8"},
+		{name: "Latin-1 in a setting", text: "name: a\ndata_dir: /srv/caf\xe9", want: "line 2: not valid text; save it as UTF-8"},
+		{name: "Latin-1 in a comment", text: "# caf\xe9\nname: web1 # caf\xe9"},
 		{name: "one value instead of a list", text: "bootstrap: db1:7424"},
 		{name: "a command as one word", text: mirror + `on_change: ["systemctl reload nginx"]}`},
 		{name: "a pattern without quotes", text: mirror + "exclude: [*.bak]}", want: "needs quotes"},
@@ -87,6 +90,8 @@ func TestSettingAcceptsWhatItsFlagAccepts(t *testing.T) {
 		{mirror + "exclude: ", "a,b", "['a,b']"},
 		{mirror + "on_change: ", "cut -d, -f1", "['cut -d, -f1']"},
 		{"bootstrap: ", "[web3, 10.0.0.1, '::1', '[::2]']", "['web3:7424', '10.0.0.1:7424', '[::1]:7424', '[::2]:7424']"},
+		{mirror + "on_change: ", "rm /a\t/b", `"rm /a\t/b"`},
+		{mirror + "on_change: ", "rsync\n    -a /a /b\n      --exclude keep", "rsync -a /a /b --exclude keep"},
 		{"bootstrap: ", "web1, web2:80", "['web1:7424', 'web2:80']"},
 		{"listen: ", "/ip4/127.0.0.1/tcp/1,/ip6/::1/tcp/1", "[/ip4/127.0.0.1/tcp/1, '/ip6/::1/tcp/1']"},
 	} {

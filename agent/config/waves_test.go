@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/sync/spec"
 )
 
 func TestCheckWaves(t *testing.T) {
@@ -15,12 +17,12 @@ func TestCheckWaves(t *testing.T) {
 		"1,10%,all": true, "1,+2": true, "all": true, "+10%": true, "3": true,
 		"0": false, "web1": false, "+2,all": false, "all,1": false, "101%": false, "-1": false, "": false, "+": false, "1,,all": false,
 	} {
-		if err := CheckWaves(strings.Split(steps, ","), 0, 0); (err == nil) != fine {
+		if err := spec.CheckWaves(strings.Split(steps, ","), 0, 0); (err == nil) != fine {
 			t.Errorf("%q: %v", steps, err)
 		}
 	}
 	for _, err := range []error{
-		CheckWaves(nil, time.Second, 0), CheckWaves([]string{"1"}, -time.Second, 0), CheckWaves([]string{"1"}, 2*time.Hour, 0), CheckWaves([]string{"1"}, 0, time.Second),
+		spec.CheckWaves(nil, time.Second, 0), spec.CheckWaves([]string{"1"}, -time.Second, 0), spec.CheckWaves([]string{"1"}, 2*time.Hour, 0), spec.CheckWaves([]string{"1"}, 0, time.Second),
 	} {
 		if err == nil {
 			t.Error("a hold or splay that does not fit was taken")

@@ -171,8 +171,8 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 		names = append(names, f.key)
 	}
 	instead := ""
-	if of, ok := v.Addr().Interface().(*TemplateConfig); ok {
-		instead = of.instead(name)
+	if _, ok := v.Addr().Interface().(*TemplateConfig); ok {
+		instead = insteadInTemplate(name)
 	}
 	if name == "acl" { // at any depth
 		instead = wherePolicyGoes

@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"syncagent/internal/usertext"
 	"syncagent/internal/yamltext"
 )
 
@@ -25,11 +27,20 @@ type Change struct {
 	IfAbsent    bool    `json:"if_absent"`
 }
 
+// ScanLines is bufio.ScanLines, for lines that may also end in CR alone.
+func ScanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	line, _, _ = bytes.Cut(data, []byte("\n"))
+	if before, after, _ := bytes.Cut(line, []byte("\r")); len(after) > 0 {
+		return len(before) + 1, before, nil
+	}
+	return bufio.ScanLines(data, atEOF)
+}
+
 // ParseChange reads one JSON object. Unlike encoding/json it refuses unknown fields, data after the object, and text
 // that is not valid Unicode, which would be stored with replacement characters.
 func ParseChange(line []byte) (c Change, err error) {
-	if !utf8.Valid(line) {
-		return c, errorf("not valid UTF-8").WithHint("use value_base64 for binary values")
+	if !usertext.Valid(line) {
+		return c, errorf("%v", usertext.ErrNotText).WithHint("use value_base64 for binary values")
 	}
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
@@ -50,7 +61,7 @@ func hasHalfCharacter(text []byte) bool {
 	return bytes.Contains(text, []byte(`\u`)) && yamltext.HalfCharacter(string(text)) >= 0 // most texts need no copy
 }
 
-var errNotUTF8 = errorf("it is not valid UTF-8, as JSON must be").
+var errNotUTF8 = errorf("%v", usertext.ErrNotText).
 	WithHint("export it again without changing its encoding, or convert it: iconv -f ENCODING -t UTF-8")
 
 // checkUnicode returns an error if decoding valid JSON would replace a part of it by U+FFFD.

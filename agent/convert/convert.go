@@ -92,8 +92,9 @@ type Stream struct {
 	Whole   bool // Read passes no value on until it has checked all of them
 	Secrets bool // the format marks values as secrets
 
-	in   *bufio.Reader
-	read func(*bufio.Reader, func(*Value) error) error
+	in     *bufio.Reader
+	read   func(*bufio.Reader, func(*Value) error) error
+	hasNUL bool // it should be text, and its beginning has NUL bytes
 }
 
 // Open reads the beginning of an input, which may be compressed. Without a name it recognises the format.
@@ -108,10 +109,12 @@ func Open(r io.Reader, name string) (*Stream, error) {
 		if f.name != name && (name != "" || f.is == nil || !f.is(s)) {
 			continue
 		}
+		stream := &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, Secrets: f.name == "kubernetes" || f.name == "vault", in: in, read: f.read}
 		if !f.binary {
-			in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
+			stream.in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
+			stream.hasNUL = bytes.IndexByte(s.text, 0) >= 0
 		}
-		return &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, Secrets: f.name == "kubernetes" || f.name == "vault", in: in, read: f.read}, nil
+		return stream, nil
 	}
 	if len(s.text) == 0 && broken != nil && !errors.Is(broken, io.EOF) {
 		return nil, errorf("%v", broken)
@@ -120,7 +123,13 @@ func Open(r io.Reader, name string) (*Stream, error) {
 }
 
 // Read calls fn for each value. It can be called once.
-func (s *Stream) Read(fn func(*Value) error) error { return s.read(s.in, fn) }
+func (s *Stream) Read(fn func(*Value) error) error {
+	err := s.read(s.in, fn)
+	if s.Whole && s.hasNUL && errors.Is(err, ErrInput) { // a parser blames the syntax for UTF-16 without a byte order mark
+		return errNotUTF8
+	}
+	return err
+}
 
 // start is what an input begins with.
 type start struct {

@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 
 	"syncagent/internal/lazyregexp"
+	"syncagent/internal/usertext"
 )
 
 var (
@@ -105,8 +107,12 @@ func isFields(head []byte) bool {
 func (p *pairs) fields() error {
 	lines := bufio.NewScanner(p)
 	lines.Buffer(nil, 2*maxPair)
+	lines.Split(ScanLines)
 	key, got, valued, ended := "", 0, false, false // Count is the last field of a response
 	for n := 1; lines.Scan(); n++ {
+		if !usertext.Valid(lines.Bytes()) { // Unquote would replace the bytes
+			return at(fmt.Sprint("line ", n), errNotUTF8)
+		}
 		f := field().FindStringSubmatch(lines.Text())
 		if f == nil && strings.TrimSpace(lines.Text()) != "" {
 			return errorf("line %d: want a field as etcdctl get -w fields writes it", n)

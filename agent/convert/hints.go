@@ -98,7 +98,11 @@ func unknown(s *start) error {
 			return errorf("%s", l.what).WithHint("%s", l.hint)
 		}
 	}
-	return errorf("it is no archive, and no export of syncagent or another store").
+	what := "it is no archive, and no export of syncagent or another store"
+	if bytes.IndexByte(s.text, 0) >= 0 {
+		what += "; if it is text, save it as UTF-8"
+	}
+	return errorf("%s", what).
 		WithHint(putWhole + "\nfrom another store, import what one of these writes: " +
 			"`etcdctl get --prefix / -w json`, `consul kv export`, `kubectl get secret -o json`, `vault kv get -format=json NAME`")
 }

@@ -27,6 +27,7 @@ type pairs struct {
 	places   map[string]int    // of each name in the list
 	left     int               // bytes until the next value has to end, or a decoder would keep all of a huge one
 	secret   bool              // what comes now is for its owner only
+	replaced bool              // text has put a replacement into the input
 	warnings map[string]string // by name
 	expiries map[string]string // by name, as an export has recorded them
 }
@@ -61,6 +62,9 @@ func whole(read func(*pairs) error) func(*bufio.Reader, func(*Value) error) erro
 // add takes a value. One name with two contents is an error: one of them would be lost.
 func (p *pairs) add(name, of string, value []byte) error {
 	name = strings.TrimPrefix(name, "/")
+	if p.replaced && (bytes.Contains([]byte(name), replacement) || bytes.Contains(value, replacement)) {
+		return errorf("%s: %v", name, usertext.ErrNotText)
+	}
 	if i, twice := p.places[name]; twice {
 		p.list[i].secret = p.list[i].secret || p.secret
 		if bytes.Equal(p.list[i].value, value) {
@@ -115,6 +119,9 @@ func (p *pairs) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// replacement stands for bytes that are not text. A comment may have them, and add refuses a name or value that does.
+var replacement = []byte("\uFFFD")
+
 // text reads the formats that are small files.
 func (p *pairs) text() ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(p.in, maxPair+1))
@@ -126,7 +133,12 @@ func (p *pairs) text() ([]byte, error) {
 	case len(text) > maxPair:
 		return nil, errorf("it has more than %d MiB", maxPair>>20).WithHint("export and import one part after the other")
 	}
-	return usertext.Clean(text), nil
+	text = usertext.Clean(text)
+	p.replaced = !usertext.Valid(text)
+	if p.replaced { // the parsers of YAML refuse such bytes even in a comment
+		text = bytes.ReplaceAll(bytes.ToValidUTF8(text, replacement), []byte{0}, replacement)
+	}
+	return text, nil
 }
 
 // documents reads one or more JSON documents that begin with the same bracket.

@@ -96,10 +96,13 @@ func parseKeys(text []byte) (all []ed25519.PrivateKey, err error) {
 		}
 		all = append(all, key)
 	}
-	if len(all) == 0 {
-		return nil, errors.New("no PEM block " + Block)
+	if len(all) > 0 {
+		return all, nil
 	}
-	return all, nil
+	if err := usertext.Check(text); err != nil { // only now, because the text around a block is a comment
+		return nil, fmt.Errorf("no PEM block %s; %w", Block, err)
+	}
+	return nil, errors.New("no PEM block " + Block)
 }
 
 func parseKey(block *pem.Block) (ed25519.PrivateKey, error) {

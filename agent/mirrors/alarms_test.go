@@ -21,6 +21,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -89,7 +90,7 @@ func TestFailedReloadKeepsTheAlarmOfFaultyTriggerFiles(t *testing.T) {
 	top := t.TempDir()
 	c := config.Default()
 	c.DataDir, c.Network = filepath.Join(top, "data"), record.NetworkID{1}.String()
-	m := config.DefaultMirror()
+	m := spec.NewMirror()
 	m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "out"), filepath.Join(top, "triggers")
 	c.Mirrors = []config.MirrorConfig{m}
 	if err := errors.Join(os.Mkdir(m.TriggersDir, 0o755), os.WriteFile(filepath.Join(m.TriggersDir, "bad"), []byte("no json"), 0o644)); err != nil {
@@ -120,7 +121,7 @@ func TestFailedReloadKeepsTheAlarmOfFaultyTriggerFiles(t *testing.T) {
 	}
 	eventually(t, "the alarm", raised)
 	next := c
-	other := config.DefaultMirror()
+	other := spec.NewMirror()
 	other.Prefix, other.Dir, other.Owner = "/q", filepath.Join(top, "other"), "no-such-user"
 	next.Mirrors = []config.MirrorConfig{other, m}
 	if set.Replace(&next) == nil {

@@ -13,6 +13,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -70,11 +71,11 @@ func (s *Set) build(written *config.Config) (*group, error) {
 	}
 	var configured []trigger.Spec
 	for i := range c.Triggers {
-		spec, err := triggerSpec(&c.Triggers[i])
+		one, err := triggerSpec(&c.Triggers[i])
 		if err != nil {
 			return nil, badConfig("triggers", i, err)
 		}
-		configured = append(configured, spec)
+		configured = append(configured, one)
 	}
 	var ofRoots []*Mirror
 	for i := range c.Mirrors {
@@ -128,7 +129,7 @@ func (s *Set) setup(c *config.Config, kind, title string) Setup {
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
-	closed := mc.Closed()
+	closed := spec.Closed(mc)
 	if closed != "" { // it does not run, but has a status
 		open := *mc
 		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude, open.AlwaysOpen = "", "", 0, nil, nil, nil
@@ -151,7 +152,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	var err error
 	closed, file := "", filepath.Clean(tc.Destination)
 	if !hung {
-		file, err = tc.File()
+		file, err = config.FileOf(tc)
 	}
 	if why := c.Taken(file); why != "" && err == nil {
 		err = fmt.Errorf("%s %s", file, why)
@@ -159,7 +160,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		closed = "destination: " + err.Error()
 	}
-	if why := tc.Closed(); why != "" {
+	if why := spec.Closed(tc); why != "" {
 		open := *tc
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why

@@ -17,6 +17,7 @@ import (
 	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
@@ -25,7 +26,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 		top, c, answers := t.TempDir(), config.Default(), make(chan struct{})
 		c.DataDir = filepath.Join(top, "data")
 		for _, dir := range []string{"nfs/a", "local", "above"} {
-			m := config.DefaultMirror()
+			m := spec.NewMirror()
 			m.Name, m.Prefix, m.Dir = dir, "/p", filepath.Join(top, dir)
 			c.Mirrors = append(c.Mirrors, m)
 		}
@@ -63,7 +64,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		top, c, m, answers := t.TempDir(), config.Default(), config.DefaultMirror(), make(chan struct{})
+		top, c, m, answers := t.TempDir(), config.Default(), spec.NewMirror(), make(chan struct{})
 		m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "local"), filepath.Join(top, "nfs")
 		c.DataDir, c.Mirrors = filepath.Join(top, "data"), []config.MirrorConfig{m}
 		if err := errors.Join(os.Mkdir(m.TriggersDir, 0o700),

@@ -181,10 +181,37 @@ func (d decision) withLock(lock lockState) decision {
 	return d
 }
 
-// withoutCheckRefusal returns the answer of another host for a mirror that has a lock and no waves. A check that fails there has done
-// no harm, and this host runs its own. It may have failed only because this host is down and needs the change.
-func withoutCheckRefusal(a wave.Answer) wave.Answer {
-	if a.Kind == wave.Refused && a.Grounds == progress.FailureCheck {
+// checkedApart returns the hosts whose failed check does not stop this mirror: those of its restart lock. Such a check has done no harm,
+// and may have failed only because this host is down and needs the change. A mirror with waves must have a check of its own for that.
+func (g *waveGate) checkedApart() map[wave.ID]bool {
+	hosts := map[wave.ID]bool{}
+	if g.LockOnly || g.Tests&testsCheck != 0 {
+		for _, host := range g.lockMates() {
+			hosts[g.place(host)] = true
+		}
+	}
+	return hosts
+}
+
+// lockMates returns the other hosts of the mirror's restart lock; none if it has no lock.
+func (g *waveGate) lockMates() []record.PublicKey {
+	prefix := g.lockState().prefix
+	if prefix == "" {
+		return nil
+	}
+	return g.locks.Others(prefix)
+}
+
+// isCheckOf reports whether a blocker is the failed check of one of some hosts.
+func isCheckOf(hosts map[wave.ID]bool, o wave.Blocker) bool {
+	return o.Refused && o.Grounds == progress.FailureCheck && hosts[o.Host]
+}
+
+// withoutCheckRefusal returns the answer of a host, given the hosts of checkedApart. If its own check has failed, or it stays behind
+// such a check, it takes no part for now.
+func withoutCheckRefusal(host wave.ID, a wave.Answer, apart map[wave.ID]bool) wave.Answer {
+	own := wave.Blocker{Host: host, Refused: a.Kind == wave.Refused, Grounds: a.Grounds}
+	if isCheckOf(apart, own) || isCheckOf(apart, a.Obstacle) {
 		return wave.Answer{Kind: wave.NotParticipating, Queued: true}
 	}
 	return a

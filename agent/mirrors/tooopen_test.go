@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
+	"syncagent/sync/spec"
 )
 
 func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
@@ -25,7 +26,7 @@ func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, m := config.Default(), config.DefaultMirror()
+	c, m := config.Default(), spec.NewMirror()
 	c.DataDir, c.Network = t.TempDir(), record.NetworkID{1}.String()
 	m.Name, m.Prefix, m.Dir = "web", "/p", t.TempDir()
 	store := loneStore(t)

@@ -109,8 +109,10 @@ type evidence struct {
 	open    map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
 	refusal wave.Answer
 	refuser *state
-	harm    string // the fault of a mirror whose service may be down because of an earlier part of the change
-	wasDown bool   // the service of a mirror was down before any part of it
+	harm    string        // the fault of a mirror whose service may be down because of an earlier part of the change
+	wasDown bool          // the service of a mirror was down before any part of it
+	busy    bool          // see inquiry.isBusy
+	tries   time.Duration // see state.triesFor; the longest of all mirrors
 	blocker wave.Blocker
 	healthy time.Time // since when all that are healthy have been
 	hosts   int
@@ -126,12 +128,14 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 	switch {
 	case e.refuser != nil:
 		a = e.refusal
+	case e.busy && (e.seen[behind] || e.seen[queued]):
+		a.Kind, a.For = wave.Tries, e.tries
 	case e.seen[behind]:
 		a.Kind = wave.Waits
 	case e.seen[queued]:
 		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.blocker
 	case e.seen[trying]:
-		a.Kind = wave.Tries
+		a.Kind, a.For = wave.Tries, e.tries
 	case e.seen[healthy]:
 		a.Kind, a.For, a.Hosts = wave.Healthy, max(e.now.Sub(e.healthy), time.Millisecond), e.hosts
 	case e.harm != "":
@@ -158,12 +162,17 @@ func (e *evidence) passed() (paths []string) {
 // add adds one mirror.
 func (e *evidence) add(m *state) {
 	g, found := m.gate, e.findings(m)
+	busy := e.isBusy(m, found)
 	oldest := e.oldestRefusal(m, found)
 	if oldest >= 0 {
 		p, f := e.change[oldest], &m.files[oldest]
 		if !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
 			return
 		}
+	}
+	e.busy = e.busy || busy
+	if busy || slices.ContainsFunc(found, func(f finding) bool { return f.outcome == trying }) {
+		e.tries = max(e.tries, m.triesFor(e.now))
 	}
 	for i, f := range found {
 		e.seen[f.outcome] = true
@@ -184,6 +193,37 @@ func (e *evidence) add(m *state) {
 		default:
 		}
 	}
+}
+
+// isBusy reports whether the commands of a mirror are at work on a part of the change, or on a version that the change has replaced and the
+// asking host has never had. Such a mirror is trying the change, although it has not come to the later writes. If it said that it waits,
+// the others would skip it, and load what it is about to refuse.
+func (q inquiry) isBusy(m *state, found []finding) bool {
+	var tookPart, open, lags, tries, lacks bool
+	for i, p := range q.change {
+		f := &m.files[i]
+		took := f.mirrored && (m.gate.Tried.isAfter(p.Path, p.Had) || m.gate.aside.Tried.isAfter(p.Path, p.Had))
+		tookPart = tookPart || took
+		open = open || (took && f.Verdict.Result == progress.ResultOpen)
+		tries = tries || found[i].outcome == trying
+		if found[i].outcome == behind {
+			lacks = true
+			// A mirror plans nothing while its check or rollback runs, so a version in its store does not get to the gate.
+			lags = lags || (q.stored[p.Path].version == p.Version && m.gate.of(p, f).queued[p.Path] != p.Version)
+		}
+	}
+	return m.runs() && (open || (tookPart && lags) || (tries && lacks))
+}
+
+// triesFor returns wave.Answer.For of a mirror that is trying a change. Other hosts give up a host that tries for too long, so it
+// stays below that limit while the commands are within their timeouts. Each may run twice: the check again on the live files, and the
+// others for a rollback. After that it is zero, and the asking host measures the time.
+func (s *state) triesFor(now time.Time) time.Duration {
+	since := min(now.Sub(s.gate.Took), now.Sub(s.gate.aside.Took))
+	if !s.runs() || since < 0 || since >= 2*s.commandsTake {
+		return 0
+	}
+	return min(since, time.Minute)
 }
 
 // findings returns one for each path of the change.

@@ -36,7 +36,7 @@ func (g *waveGate) updateRoster(change string, awaited []mirror.Planned) {
 	r.connected = nil
 	var ofLock []record.PublicKey
 	if g.LockOnly {
-		ofLock = g.locks.Others(g.lockState().prefix)
+		ofLock = g.lockMates()
 	}
 	for _, p := range peers() {
 		if g.LockOnly && !slices.Contains(ofLock, p.Peer) {

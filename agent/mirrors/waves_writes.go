@@ -293,7 +293,7 @@ func withOtherParts(own, other wave.Answer, mirrors []state) wave.Answer {
 		return other
 	case other.Kind == wave.Waits && keptAllTexts(mirrors): // this host has had no turn, and may be waiting for the one that asks
 	case own.Kind == wave.Healthy && (other.Kind == wave.Tries || other.Kind == wave.Waits):
-		return wave.Answer{Kind: wave.Tries, Partial: own.Partial}
+		return wave.Answer{Kind: wave.Tries, Partial: own.Partial, For: other.For}
 	}
 	return own
 }

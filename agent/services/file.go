@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/inforce"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
+	"syncagent/sync/spec"
 )
 
 // Limits of a file. An agent takes the reports of 200 services, and one write has all copies.
@@ -50,12 +51,12 @@ func parse(name string, text []byte, check func(*Definition) error) (f File, err
 			m := &g.Mirrors[n]
 			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
 			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
-			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.MirrorFlags(m), closed: m.Closed})
+			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.Flags(m), closed: func() string { return spec.Closed(m) }})
 		}
 		for n := range g.Templates {
 			t := &g.Templates[n]
 			s := unit.Service{Kind: unit.Render, Name: t.Name, From: t.Source, To: filepath.Clean(t.Destination)}
-			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.TemplateFlags(t), closed: t.Closed})
+			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.Flags(t), closed: func() string { return spec.Closed(t) }})
 		}
 	}
 	return f, faults.ServicesErr(name)

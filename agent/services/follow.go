@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/internal/alarmcode"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // Tests shorten these.
@@ -107,7 +108,7 @@ func startFollower(ctx context.Context, env *Env, client *client.Client, setup m
 		return nil, err
 	}
 	step := []string{self, "--config", config.Find(env.ConfigFile), "--socket", env.Socket, "services", "follow"}
-	settings := config.DefaultMirror()
+	settings := spec.NewMirror()
 	settings.Prefix, settings.Dir, settings.MaxDelete = api.ServicesPrefix, publishedDir(), 1
 	settings.Include = []string{"/@"} // no group has this name; without a pattern the mirror would take all
 	for _, group := range groups {

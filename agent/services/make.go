@@ -17,6 +17,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
+	"syncagent/internal/yamlscan"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -161,6 +162,11 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	}
 	if inForce != nil && inForce.Verify(h.network, h.admins) != nil {
 		reasons = append(reasons, "the services were signed by a key that is no admin any more, so new hosts refuse them: run `syncagent services apply` again")
+	}
+	if inForce != nil {
+		if err := yamlscan.CheckPortable(inForce.Text); err != nil { // 0.9.0 signs such a file
+			reasons = append(reasons, fmt.Sprintf("the services file, %v, and run `syncagent services apply` again", err))
+		}
 	}
 	h.NotRun = strings.Join(reasons, "; ")
 	return errors.Join(started, err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/agent/config"
+	"syncagent/sync/spec"
 )
 
 // restartingFlags are the flags of all settings that are not in quietFlags. A new value for one of them may change the files of a service,
@@ -23,7 +24,7 @@ func TestEverySettingIsQuietOrRestarts(t *testing.T) {
 	for _, settings := range []reflect.Type{reflect.TypeFor[config.MirrorConfig](), reflect.TypeFor[config.TemplateConfig]()} {
 		for _, field := range reflect.VisibleFields(settings) {
 			if field.Tag.Get("flag") != "" {
-				flags = append(flags, config.FlagName(field.Tag.Get("yaml")))
+				flags = append(flags, spec.FlagName(field.Tag.Get("yaml")))
 			}
 		}
 	}

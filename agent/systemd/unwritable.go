@@ -59,7 +59,7 @@ func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string
 	}
 	for i, t := range cfg.Templates {
 		if !t.Paused && answers(t.Destination) {
-			file, _ := t.File() // after an error it is the destination
+			file, _ := config.FileOf(&t) // after an error it is the destination
 			look(fmt.Sprintf("templates[%d].destination", i), filepath.Dir(file), false)
 		}
 	}

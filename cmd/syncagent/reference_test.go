@@ -86,7 +86,8 @@ Every [command](#commands) with its flags and special rules, and every [setting]
 			fmt.Fprintf(&b, "See [%s](%s).\n\n", page, link)
 		}
 	}
-	fmt.Fprintf(&b, "## Configuration\n\n`syncagent init` and `syncagent join` write this file to `/etc/syncagent/syncagent.yaml`.\n\n```yaml\n%s```\n", configs.Example)
+	fmt.Fprintf(&b, "## Configuration\n\n`syncagent init` and `syncagent join` write this file to `/etc/syncagent/syncagent.yaml`.\n"+
+		"Save it as UTF-8, or as UTF-16 with a byte order mark. Lines may end in CRLF, and a comment may have any bytes.\n\n```yaml\n%s```\n", configs.Example)
 	return b.Bytes()
 }
 

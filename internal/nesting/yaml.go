@@ -2,14 +2,15 @@ package nesting
 
 import (
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"syncagent/internal/yamlscan"
 )
 
 // ParseYAML returns the syntax tree of a text, in which a key may be repeated. Its error is an *Error, or that of the parser.
 func ParseYAML(text []byte) (*ast.File, error) {
-	tokens := lexer.Tokenize(string(text))
+	tokens := yamlscan.Tokenize(text)
 	var w yamlWalk
 	total := 0
 	for _, t := range tokens {

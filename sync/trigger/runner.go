@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
+	"syncagent/sync/spec"
 )
 
 // Change is one path that changed on disk.
@@ -80,7 +81,7 @@ func (r *Runner) OnFailure(fn Failed) {
 func (r *Runner) OnRun(begins func() (ended func())) { r.onRun.Store(&begins) }
 
 // DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
-const DefaultDebounceMin = 100 * time.Millisecond
+const DefaultDebounceMin = spec.DefaultDebounceMin
 
 // New returns a Runner for the given specs, whose names must be distinct.
 func New(o Options) *Runner {

@@ -29,13 +29,14 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
 	"syncagent/internal/usertext"
+	"syncagent/sync/spec"
 )
 
 // Limits of a trigger directory.
 const (
-	DefaultTimeout = 30 * time.Second
-	MaxTimeout     = 24 * time.Hour
-	MaxSplay       = time.Hour
+	DefaultTimeout = spec.DefaultTimeout
+	MaxTimeout     = spec.MaxTimeout
+	MaxSplay       = spec.MaxSplay
 	maxFiles       = 1000
 	maxFileBytes   = 64 << 10
 )

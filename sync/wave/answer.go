@@ -35,7 +35,7 @@ type Answer struct {
 	Path    string               // Refused: the file at fault
 	Grounds progress.FailureKind // Refused. NotParticipating: its service is down, since it tried a part of the change (FailureUnclear) or before that
 
-	For   time.Duration // Healthy: since how long at least; 0: the asking host measures it
+	For   time.Duration // Healthy, Tries: since how long at least; 0: the asking host measures it
 	Hosts int           // Healthy: Verdict.Hosts of when it took the change
 
 	Queued   bool    // Waits: it has the change, and will take it when its turn comes. NotParticipating: it may ask for another turn at any time

@@ -46,6 +46,19 @@ func (t *Turn) addBlocker(now time.Time, o Blocker) {
 	}
 }
 
+// Forgive forgets the refusals that do not stop this host. It may have learned them before that was known, or before a restart.
+// Call it before Look.
+func (t *Turn) Forgive(harmless func(Blocker) bool) {
+	if harmless(t.recalled) {
+		t.recalled = Blocker{}
+	}
+	for _, h := range t.refusers {
+		if harmless(h.refusal) {
+			h.refusal = Blocker{}
+		}
+	}
+}
+
 func (t *Turn) noteRefusal(now time.Time, h *host, o Blocker) {
 	if !h.refusal.blames() {
 		h.blamed = now

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/ioerr"
+	"syncagent/internal/lazyregexp"
 	"syncagent/internal/usertext"
 )
 
@@ -98,6 +99,9 @@ func ReadLines(what, name string, limit int, like *regexp.Regexp) ([]byte, error
 	return text, err
 }
 
+// comment matches what may have any bytes in policies, lists and key files.
+var comment = lazyregexp.New(`#.*`)
+
 // readLimited reads a text. More than limit bytes are an error.
 func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
 	b, err := usertext.ReadUnchecked(r, limit)
@@ -106,6 +110,9 @@ func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, api.Errorf("file", "read %s: %w", what, ioerr.Reason(err))
+	}
+	if err := usertext.Check(comment().ReplaceAll(b, nil)); err != nil {
+		return nil, Usagef("%s: %v", what, err)
 	}
 	return b, nil
 }

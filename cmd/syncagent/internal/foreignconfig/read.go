@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
 	"github.com/hashicorp/hcl"
@@ -24,6 +23,7 @@ import (
 	"syncagent/internal/nesting"
 	"syncagent/internal/usertext"
 	"syncagent/internal/yamltext"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
@@ -166,8 +166,8 @@ var errNotConsul = errors.New("it is not a configuration of consul-template")
 // parseHCL reads HCL, or its form in JSON.
 func parseHCL(text []byte) (all block, err error) {
 	if json.Valid(text) {
-		if !utf8.Valid(text) || yamltext.HalfCharacter(string(text)) >= 0 {
-			return nil, errors.New("it is not valid UTF-8")
+		if yamltext.HalfCharacter(string(text)) >= 0 {
+			return nil, errors.New("it has a \\u escape for half of a character")
 		}
 		text = []byte(jsonString().ReplaceAllStringFunc(string(text), withPlainEscapes))
 	}
@@ -305,7 +305,7 @@ func confdKeys(setting any) ([]any, error) {
 		if key == "/" {
 			return nil, nil
 		}
-		if err := config.CheckKey(key); err != nil {
+		if err := spec.CheckKey(key); err != nil {
 			return nil, fmt.Errorf("keys: %w", err)
 		}
 		keys[i] = key

@@ -72,6 +72,20 @@ func TestG17_RefillWaitsForTheCheckAndKeepsNoRepairOut(t *testing.T) {
 	})
 }
 
+func TestG17_MemberThatIsDownGetsItsRepairWithWaves(t *testing.T) {
+	bothForms(t, lockForm{asks: true, shared: true, waves: true, rollback: true}, func(c *cluster) {
+		for _, h := range c.members { // two of them are not the canary
+			c.forget()
+			c.crash(h)
+			c.write("for " + h.name)
+			c.awaitLoaded("for "+h.name, c.members...)
+			if c.restarts()[0] != h.name {
+				c.fail("a member has restarted before the one that was down")
+			}
+		}
+	})
+}
+
 func TestG17_RolloutGoesBackWhileAMemberIsDown(t *testing.T) {
 	bothForms(t, lockForm{asks: true, rollback: true}, func(c *cluster) {
 		ended := make(chan result)

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/sync/spec"
 )
 
 // fileFlags are the flags that mirror and render share, except those of settings.
@@ -30,29 +31,23 @@ type fileFlags struct {
 }
 
 // add adds these flags, and one for each field of settings that has the tag flag.
-func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings any) {
+func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings spec.Entry) {
 	f.cmd = cmd
-	of := reflect.ValueOf(settings).Elem()
-	for _, field := range reflect.VisibleFields(of.Type()) {
-		if field.Tag.Get("flag") != "" {
-			settingFlag(env, cmd, field.Tag, of.FieldByIndex(field.Index).Addr().Interface())
+	for _, s := range spec.Settings(settings) {
+		if s.Tag.Get("flag") != "" {
+			settingFlag(env, cmd, s.Tag, s.Pointer())
 		}
 	}
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal, which records the written files (default: $XDG_STATE_HOME/syncagent)")
 	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror is ending permanently, so that --wait no longer expects it")
 	cmd.Flags().StringVar(&f.service, "service", "", "install this command as the systemd service `NAME`, which runs as root (see syncagent services)")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "with --service, do not ask before the service loses a mode, an owner or a check")
-	cli.GroupFlags(cmd, "the direction", "mode", "preserve-mode", "always-open", "conflict-copy", "drift")
-	cli.GroupFlags(cmd, "the template", "from-store", "prefix", "keys", "functions", "left-delimiter", "right-delimiter")
-	cli.GroupFlags(cmd, "files", "file-mode", "owner", "group", "include", "exclude", "swap", "max-delete", "strict-expiry")
-	cli.GroupFlags(cmd, "commands", "check", "check-in-place", "on-change", "rollback", "probe", "command-timeout", "debounce", "splay", "triggers-dir")
-	cli.GroupFlags(cmd, "waves", "waves", "hold", "share-output", "restart-lock")
 	cli.GroupFlags(cmd, "containers and your own units", "state-dir", "sign-off")
 }
 
 // settingFlag adds the flag of a setting. What it points to is the default.
 func settingFlag(env *cli.Env, cmd *cobra.Command, tag reflect.StructTag, to any) {
-	fl, name := cmd.Flags(), config.FlagName(tag.Get("yaml"))
+	fl, name := cmd.Flags(), spec.FlagName(tag.Get("yaml"))
 	usage := strings.NewReplacer("<", "`", ">", "`").Replace(tag.Get("flag"))
 	switch to := to.(type) {
 	case *string:
@@ -83,23 +78,33 @@ func settingFlag(env *cli.Env, cmd *cobra.Command, tag reflect.StructTag, to any
 	default: // no input leads here: every test that builds the commands fails
 		panic(fmt.Sprintf("--%s: settingFlag needs a case for %T", name, to))
 	}
+	cli.GroupFlags(cmd, tag.Get("group"), name)
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
 		env.CompleteFlag(cmd, name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 	}
 }
 
-// checkSettings checks the settings that the flags have made, and warns of those that have no effect.
-func checkSettings[T config.MirrorConfig | config.TemplateConfig](env *cli.Env, settings *T) error {
-	describe := func(f config.Fault) string {
+// checkSettings checks the settings that the flags have made, and warns of those that have no effect. The caller checks the arguments.
+func checkSettings(env *cli.Env, settings spec.Entry) error {
+	isFlag := map[string]bool{}
+	for _, s := range spec.Settings(settings) {
+		isFlag[s.Key] = s.Tag.Get("flag") != ""
+	}
+	hasDefault := func(string) bool { return true } // so only the user makes a flag zero
+	var warnings []string
+	for _, f := range spec.Check(settings, spec.Context{Written: hasDefault}) {
 		key, _, _ := strings.Cut(f.Key, "[")
-		return "--" + config.FlagName(key) + ": " + strings.ReplaceAll(f.Message, "on_change", "--on-change")
+		text := "--" + spec.FlagName(key) + ": " + strings.ReplaceAll(f.Message, "on_change", "--on-change")
+		switch {
+		case !isFlag[key]:
+		case f.Level == spec.Warns:
+			warnings = append(warnings, text)
+		default:
+			return cli.Usagef("%s", text)
+		}
 	}
-	faults, warnings := config.CheckFlags(settings)
-	if len(faults) > 0 {
-		return cli.Usagef("%s", describe(faults[0]))
-	}
-	for _, w := range warnings {
-		env.Warn("%s", describe(w))
+	for _, text := range warnings {
+		env.Warn("%s", text)
 	}
 	return nil
 }
@@ -145,7 +150,7 @@ func (f *fileFlags) keepFromCommands() error {
 	}
 	names := []string{"triggers-dir"}
 	for field := range reflect.TypeFor[config.ChangeConfig]().Fields() {
-		names = append(names, config.FlagName(field.Tag.Get("yaml")))
+		names = append(names, spec.FlagName(field.Tag.Get("yaml")))
 	}
 	if unit.OwnName() != "" {
 		f.cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
@@ -175,15 +180,7 @@ func (f *fileFlags) journalDir() (string, error) {
 // debounce is a flag with how long commands wait for quiet, such as 1s, and how long at most: 1s:4s.
 type debounce config.DebounceConfig
 
-func (d *debounce) String() string {
-	switch {
-	case *d == (debounce{}):
-		return ""
-	case d.Max == 0:
-		return d.Min.String()
-	}
-	return d.Min.String() + ":" + d.Max.String()
-}
+func (d *debounce) String() string { return spec.Debounce(*d).String() }
 
 func (d *debounce) Set(text string) error { return (*config.DebounceConfig)(d).Set(text) }
 

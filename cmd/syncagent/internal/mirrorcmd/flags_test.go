@@ -3,12 +3,14 @@ package mirrorcmd
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/sync/spec"
 )
 
 // Every setting of mirrors and templates has a flag, except those that only an agent needs.
@@ -26,14 +28,13 @@ func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
 		cmd, _, _ := root.Find([]string{on.command})
 		for _, field := range reflect.VisibleFields(reflect.TypeOf(on.settings)) {
 			key := field.Tag.Get("yaml")
-			if !field.Anonymous && cmd.Flags().Lookup(config.FlagName(key)) == nil && !slices.Contains(on.not, key) {
-				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, config.FlagName(key), key)
+			if !field.Anonymous && cmd.Flags().Lookup(spec.FlagName(key)) == nil && !slices.Contains(on.not, key) {
+				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, spec.FlagName(key), key)
 			}
 		}
 	}
 }
 
-// cli.GroupFlags skips a name that a command lacks. So a forgotten or misspelt name only shows as a flag without a group.
 func TestEveryFlagOfAMirrorHasAGroup(t *testing.T) {
 	t.Parallel()
 	root := mirrorProgram.Root()
@@ -43,8 +44,8 @@ func TestEveryFlagOfAMirrorHasAGroup(t *testing.T) {
 	} {
 		cmd, _, _ := root.Find([]string{command})
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-			if !flag.Hidden && flag.Annotations["group"] == nil && !slices.Contains(ungrouped, flag.Name) {
-				t.Errorf("the help of syncagent %s has --%s in no group: add %[2]q to a call of cli.GroupFlags in flags.go", command, flag.Name)
+			if !flag.Hidden && strings.Join(flag.Annotations["group"], "") == "" && !slices.Contains(ungrouped, flag.Name) {
+				t.Errorf("the help of syncagent %s has --%s in no group: give its setting the tag group", command, flag.Name)
 			}
 		})
 	}

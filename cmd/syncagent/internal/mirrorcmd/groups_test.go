@@ -25,7 +25,7 @@ func TestSettingsOfGroupsBecomeFlags(t *testing.T) {
 	got := config.MirrorConfig{Name: "a", Prefix: "/a", Dir: "/srv/a", PreserveMode: true}
 	cmd := &cobra.Command{Use: "mirror"}
 	new(fileFlags).add(&cli.Env{}, cmd, &got)
-	for name, value := range config.MirrorFlags(&want) {
+	for name, value := range config.Flags(&want) {
 		t.Setenv(cli.VariableOf(cmd, cmd.Flags().Lookup(name)), value)
 	}
 	if err := cli.SetFromEnvironment(cmd); err != nil {

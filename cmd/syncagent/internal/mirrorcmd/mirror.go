@@ -20,6 +20,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -56,7 +57,7 @@ func (f *mirrorOptions) writes() bool { return !f.dryRun && f.service == "" }
 
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
-	f.settings = config.DefaultMirror()
+	f.settings = spec.NewMirror()
 	f.settings.Swap, f.settings.MaxDelete = string(mirror.SwapFiles), mirror.DefaultMaxDelete
 	f.settings.Timeout = config.Duration(trigger.DefaultTimeout)
 	return f

@@ -1,6 +1,7 @@
 package servicesedit
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/usertext"
+	"syncagent/internal/yamlscan"
 )
 
 type Options struct {
@@ -76,6 +78,9 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	}
 	if name == "-" {
 		name = "standard input"
+	}
+	if err := yamlscan.CheckPortable(text); err != nil {
+		return nil, api.Errorf(api.CodeBadConfig, "%s: %w", name, err)
 	}
 	file, err := services.Parse(name, text)
 	if err != nil {
@@ -158,6 +163,9 @@ func readText(env *cli.Env, name string) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, cli.ReadFailure("file", name, err)
+	}
+	if !bytes.HasSuffix(text, []byte("\n")) { // signing adds it, and it belongs to a block scalar in the last line
+		text = append(text, '\n')
 	}
 	return text, nil
 }

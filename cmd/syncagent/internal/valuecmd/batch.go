@@ -85,6 +85,7 @@ func runBatch(ctx context.Context, env *cli.Env, args []string, o writer.Options
 func parseBatch(r io.Reader) ([]*apiv1.Op, error) {
 	lines := bufio.NewScanner(usertext.NewReader(r))
 	lines.Buffer(nil, maxBatchLine)
+	lines.Split(convert.ScanLines)
 	var ops []*apiv1.Op
 	first := map[string]int{} // path -> line
 	total := 0
